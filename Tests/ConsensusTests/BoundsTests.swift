@@ -54,7 +54,7 @@ import Testing
             .requestVote(RequestVote(lastLogIndex: last, lastLogTerm: Term(UInt64.max), preVote: true)),
             .requestVoteReply(RequestVoteReply(voteGranted: true, preVote: true)),
             .appendEntriesReply(AppendEntriesReply(result: .success(matchIndex: last), lastLogIndex: last, round: .max)),
-            .readIndex(ReadIndex(requestID: .max)), .timeoutNow,
+            .readIndex(ReadIndex(requestID: .max)), .timeoutNow(),
         ]
         for body in bodies {
             cluster.turn(member) { $0.messages = [Message(cluster: member.cluster, from: 3, to: 2, term: Term(UInt64.max), body: body)] }

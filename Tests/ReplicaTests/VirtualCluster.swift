@@ -90,6 +90,8 @@ final class VirtualCluster {
         switch order {
         case .connect(let id, _): member.input.heard.append(.connected(id))
         case .disconnect, .cancel, .endTransfer: break
+        case .redial(let id): member.input.heard += [.disconnected(id), .connected(id)]
+        case .probe(let id, _): member.input.heard.append(.probed(id, isStalled: false))
         case .survey(let id, _, _):
             if let holdings = self[Int(id.rawValue)].replica?.node.replica.holdings { member.input.heard.append(.surveyed(id, holdings)) }
         case .greet(let id, let hello):

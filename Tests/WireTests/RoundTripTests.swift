@@ -62,7 +62,7 @@ struct RoundTripTests {
                     prevLogIndex: 0, prevLogTerm: 0, entries: [Entry(term: 3, index: 1, kind: .command, timeMs: 9, data: "x")],
                     leaderCommit: 0, round: 1)))
         #expect(codec.encodeInPieces(small) == nil)
-        #expect(codec.encodeInPieces(Message(cluster: 1, from: 2, to: 3, term: 3, body: .timeoutNow)) == nil)
+        #expect(codec.encodeInPieces(Message(cluster: 1, from: 2, to: 3, term: 3, body: .timeoutNow())) == nil)
     }
 
     @Test("Python's protobuf reads what Wire writes, means the same by it, and Wire reads it from any writer")

@@ -96,7 +96,8 @@ extension Random {
                 ]
             )
         default:
-            return ("TimeoutNowRequest", .timeoutNow, [:])
+            let isChosen = bool()
+            return ("TimeoutNowRequest", .timeoutNow(isChosen: isChosen), ["chosen": isChosen])
         }
     }
 

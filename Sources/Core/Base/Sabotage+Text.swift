@@ -32,6 +32,10 @@ extension Sabotage {
         case .anyChoiceAccepted, .convertsUnasked, .repairsAtOldAddresses, .futureTimeTrusted: 23
         case .receivedCopyCounts: 36
         case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays, .upkeepNotWoken, .grownProbeUnanswered: 25
+        case .lossyLinkIgnored, .longEntriesExcused: 25
+        case .wrongMemberKept: 23
+        case .equalPriorityLeads: 11
+        case .demotionUndone: 43
         case .refusedWriteSkipped: 24
         case .checksumIgnored: 38
         case .renewalKeepsCheckpoint, .checkpointIgnored: 49
@@ -152,6 +156,11 @@ extension Sabotage {
         case .leaderAwaitsOwnDisk: "a leader proposes nothing while its own slow disk writes"
         case .grownProbeUnanswered: "a follower whose disk hangs answers no probe while the log grows"
         case .slowFollowerStarved: "a follower gets no committed entries while its slow disk writes"
+        case .wrongMemberKept: "a connection that has reached the wrong member stays open, so the name is never resolved again"
+        case .lossyLinkIgnored: "a leader stays although its followers' large writes do not reach it"
+        case .equalPriorityLeads: "a leader hands over to a voter with the same priority"
+        case .demotionUndone: "a demoted member that repeats its request to join becomes a voter again"
+        case .longEntriesExcused: "a follower holds reads and stays ready for as long as one long entry follows another"
         case .slowLeaderStays: "a leader that is much slower than its followers does not hand over"
         case .refusedWriteSkipped: "a write that found no space counts as done"
         case .checksumIgnored: "a member accepts bytes that changed on their way"
@@ -297,6 +306,9 @@ extension Sabotage {
         case .receivedCopyCounts, .refusedWriteSkipped: "dissertation 3.8"
         case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays: "etcd, issues 14501 and 15247"
         case .checksumIgnored: "etcd, issue 12850"
+        case .wrongMemberKept: "hashicorp/consul, issue 1580"
+        case .lossyLinkIgnored: "hashicorp/consul, issue 15095"
+        case .equalPriorityLeads, .demotionUndone, .longEntriesExcused: "Swiftwater itself"
         case .upkeepNotWoken: "docs/internals/decisions/runtime.md"
         case .renewalKeepsCheckpoint, .checkpointIgnored: "Kubernetes, issue 65497"
         case .commitEarlierTerms: "dissertation 3.6.2, figure 3.7"

@@ -196,6 +196,13 @@
     case checksumIgnored = "checksum-ignored"
     case upkeepNotWoken = "upkeep-not-woken"
 
+    // Addresses, links and sites
+    case wrongMemberKept = "wrong-member-kept"
+    case lossyLinkIgnored = "lossy-link-ignored"
+    case equalPriorityLeads = "equal-priority-leads"
+    case demotionUndone = "demotion-undone"
+    case longEntriesExcused = "long-entries-excused"
+
     // Lease checkpoints
     case renewalKeepsCheckpoint = "renewal-keeps-checkpoint"
     case checkpointIgnored = "checkpoint-ignored"

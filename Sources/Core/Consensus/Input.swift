@@ -5,7 +5,7 @@ import Base
 public struct Input: Sendable {
     /// The member's monotonic time. It never runs backwards; a smaller value is taken for the last one.
     public var now: Instant
-    /// Milliseconds since 1970, for the first entry of a log: see `LogClock`.
+    /// Milliseconds since 1970, for the first entry of a log (`LogClock`), and for comparing the members' clocks.
     public var wallMs: UInt64
     /// Every write up to this token is on disk. Nil: no news.
     public var durable: WriteToken?
@@ -57,12 +57,14 @@ public struct Input: Sendable {
     public var processorDelay = Interval.zero
     /// Every member understands `AppendEntriesReply.Result.provisional`.
     public var repliesProvisionally = false
-    /// The leader, when this member has long been unable to connect to it.
+    /// The leader, when this member has long been unable to connect to it, or loses large messages to it.
     public var uncallable: MemberID?
     /// The election timer runs out now, whatever was heard from a leader: a fault on purpose.
     public var electionTimerExpires = false
     /// Hand leadership to this member (3.10): `Effects.transfer` tells the end of it.
     public var transferTo: MemberID?
+    /// An operator has named the member in `transferTo`.
+    public var isTargetChosen = false
 
     public init(now: Instant, wallMs: UInt64 = 0) {
         self.now = now

@@ -100,9 +100,13 @@ public struct Parameters: Sendable, Equatable {
     /// How many members that were removed a leader speaks to at most; the longest gone is left to itself.
     public var maxFarewells = 8
 
-    /// How long a leader leads at least before it looks for a voter with a higher priority, and how long it waits after
-    /// such a one failed to take over: each time twice as long as the time before.
+    /// How long a leader leads at least before it looks for a better one, and how long a preferred voter must have kept up.
+    /// Both waits double after each handover that does not last.
     public var priorityInterval: Interval = .seconds(2)
+    /// The longest time for which a preferred voter must keep up before it gets leadership back.
+    public var longestProbation: Interval = .seconds(60)
+    /// How long a leader that an operator has chosen ignores priorities.
+    public var chosenTenure: Interval = .seconds(300)
     /// How long a leader waits for room on a quorum's disks, while an entry of its own cannot commit, before it steps down.
     public var refusalPatience: Interval = .seconds(10)
 

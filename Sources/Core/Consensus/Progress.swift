@@ -51,6 +51,14 @@ public struct Progress: Sendable {
     var lastLogIndex: Index = 0
     var diskRoom: Int?
     var cannotCall = false
+    /// From the configuration.
+    var priority: UInt8 = 0
+    /// Since when it has answered and kept up without a break. Tracked only while some voter has a priority.
+    var steadySince: Instant?
+    /// A commit index that it has to reach next, and when that was the leader's.
+    var owed: (index: Index, since: Instant) = (0, .zero)
+    /// Its wall clock minus the leader's, and the time of its newest entry. Nil from a member of an older version.
+    var clocks: (offsetMs: Int64, logMs: UInt64)?
     /// Since when it says that it replays its log.
     var replayingSince: Instant?
     var isReplaying: Bool { replayingSince != nil }

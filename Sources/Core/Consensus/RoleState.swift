@@ -25,6 +25,12 @@ struct Following: Sendable {
     var repliedAt = Instant.zero
     /// When the leader last said that nothing can be written.
     var stallHeardAt = Instant.zero
+    /// See `AppendEntries.asksForProbe`.
+    var isAskedToProbe = false
+    /// When a reply next carries a `ClockReading`.
+    var clocksDueAt = Instant.zero
+    /// The term that this member campaigns for because an operator has chosen it.
+    var chosenFor: Term = 0
     /// The newest round of heartbeats, and whether it was answered.
     var round: UInt64 = 0
 
@@ -34,6 +40,7 @@ struct Following: Sendable {
         acknowledged = 0
         round = 0
         silence = .zero
+        clocksDueAt = .zero
     }
 }
 
@@ -49,6 +56,8 @@ struct Leading: Sendable {
         var isSent = false
         /// The leader's own idea; nobody waits to hear of its end.
         var isOwn = false
+        /// An operator has named the target.
+        var isChosen = false
     }
 
     /// What the followers' disks do with an entry while the leader's own finishes nothing.
@@ -73,9 +82,13 @@ struct Leading: Sendable {
     var speedReviewAt = Instant.zero
     /// Of this leader itself.
     var suspicion: Suspicion?
-    /// When to look for a voter with a higher priority, and how long to wait when that comes to nothing.
+    /// When to look for a better leader, and how long to wait when that comes to nothing.
     var priorityDeadline = Instant.never
     var priorityPause = Interval.zero
+    /// An operator has chosen this leader, so it ignores priorities until then.
+    var chosenUntil = Instant.zero
+    /// See `AppendEntries.asksForProbe`.
+    var asksForProbe = false
     /// The entry that a quorum with full disks refuses, and since when.
     var refusal: (index: Index, since: Instant)?
     /// Whether it tried to hand over for good: it was removed, or its disk hangs.

@@ -6,7 +6,7 @@ public struct Speed: Sendable, Equatable {
     public var sync: Interval
     /// How long the member waits for a processor, on average.
     public var delay: Interval
-    /// It has lately given up leadership for being slow, and might only be quick while it follows.
+    /// It has lately given up leadership for being slow or unreachable, and might only look healthy while it follows.
     public var hasYielded: Bool
 
     public init(sync: Interval = .zero, delay: Interval = .zero, hasYielded: Bool = false) {

@@ -1,4 +1,4 @@
-import Base
+@_spi(Sabotage) import Base
 import Consensus
 import Keyspace
 import LogFormat
@@ -69,8 +69,8 @@ extension Node {
 
     private func change(for newcomer: Newcomer, _ id: MemberID) -> MemberChange {
         let known = replica.configuration[id]
-        // A member that was reserved as a learner never promotes itself.
-        let wantsVote = !newcomer.isLearner && !(newcomer.isOwnRequest && known?.claimed != nil)
+        // A learner never promotes itself: it may have been demoted since it got its flags.
+        let wantsVote = !newcomer.isLearner && (!newcomer.isOwnRequest || limits.sabotage == .demotionUndone)
         if let known, known.standing == .learner, known.address == newcomer.address, wantsVote {
             return .setVoting(true, name: known.name)
         }
@@ -154,8 +154,10 @@ extension Node {
             $0.attempts += 1
             $0.isAsking = true
         }
-        effects.orders.append(
-            .enrol(address: target, Enrolment.Request(name: identity.name, address: address, isLearner: current.isLearner)))
+        // A leader of 0.4 would promote a learner that asks to join as a voter.
+        let isDemoted = view.configuration[identity.member]?.standing == .learner && limits.sabotage != .demotionUndone
+        let request = Enrolment.Request(name: identity.name, address: address, isLearner: current.isLearner || isDemoted)
+        effects.orders.append(.enrol(address: target, request))
     }
 
     mutating func enrolled(_ answer: Result<Enrolment.Reply, CallFailure>, into effects: inout NodeEffects) {

@@ -1,4 +1,4 @@
-import Base
+@_spi(Sabotage) import Base
 import Consensus
 import LogFormat
 import Replica
@@ -25,6 +25,8 @@ public struct Peer: Sendable {
     var complaint = ""
     /// Its last answer to a greeting on the present connection.
     var hello: Hello?
+    /// Who answered in its place on a connection that was closed for that reason, and when.
+    var misdirection: (reason: String, at: Instant)?
     /// A quota has changed during this connection, so answers to later greetings count too.
     var exchangesQuota = false
     /// In a greeting of its own that came before its answer.
@@ -117,8 +119,12 @@ extension Node {
         guard !peer.isGreeted else { return takeQuota(of: id, from: answer, &turn) }
         switch answer {
         case .failure(let failure): complain(id, "failed the peer handshake: \(failure.reason)", into: &effects)
+        case .success(let hello) where hello.from != id && hello.name != peer.name: redial(id, answeredBy: hello, into: &effects)
         case .success(let hello):
-            update(id) { $0.hello = hello }
+            update(id) {
+                $0.hello = hello
+                $0.misdirection = nil
+            }
             if let objection = objection(to: hello, from: id) { return complain(id, objection, into: &effects) }
             let disputed = replica.succession.entries(contradictedBy: hello.succession)
             note(id, contradicts: disputed, into: &effects)
@@ -144,9 +150,19 @@ extension Node {
         }
     }
 
+    /// The peer's address has changed hands. That says nothing about the peer or its disk.
+    private mutating func redial(_ id: MemberID, answeredBy hello: Hello, into effects: inout NodeEffects) {
+        let cluster = hello.cluster == identity.cluster || hello.cluster == 0 ? "" : " of cluster \(hello.cluster)"
+        let reason = "cannot be reached, because '\(hello.name.abridged)'\(cluster) answers at its address: check DNS if this lasts"
+        complain(id, reason, into: &effects)
+        update(id) { [now] in $0.misdirection = (reason, now) }
+        if limits.sabotage != .wrongMemberKept { effects.orders.append(.redial(id)) }
+    }
+
     /// Why this member cannot work with some peers that answer it. Founders that have yet to meet only need time.
     public var objections: [(name: String, reason: String)] {
         peers.filter { replica.configuration[$0.id] != nil }.compactMap { peer in
+            if let (reason, at) = peer.misdirection, now - at < limits.callPatience { return (peer.name, reason) }
             guard let hello = peer.hello, hello.cluster != 0 && !hello.isStarting || hello.from != peer.id else { return nil }
             return (objection(to: hello, from: peer.id) ?? objection(toLevelOf: hello)).map { (peer.name, $0) }
         }
@@ -186,6 +202,7 @@ extension Node {
         }
         guard peer.isGreeted else { return }
         lose(id, &turn)
+        suspectLink(to: id)
         effects.notes.append(.disconnected(id))
     }
 

@@ -49,6 +49,7 @@ public struct Node: ~Copyable {
     var introductions = Slots<Introduction>()
     var relocation = Relocation()
     var returnPaths = ReturnPaths()
+    var probes: [LinkProbe] = []
     /// Until this member is where it is to be in the configuration.
     var enrolment: Enrolment?
     var claim: Claim?
@@ -115,6 +116,7 @@ public struct Node: ~Copyable {
         greetAgain(into: &effects)
         if now >= returnPaths.reviewAt { reviewReturnPaths(&input.turn, into: &effects) }
         searchForPeers(into: &effects)
+        probeLinks(into: &effects)
         passOn(&input.turn, into: &effects)
         giveUpForwards(&input.turn, into: &effects)
         if batches.count > 0 { takeAnswers(into: &effects) }
@@ -137,6 +139,7 @@ public struct Node: ~Copyable {
         log.startTurn(now: now)
         input.turn.uncallable = uncallableLeader()
         cannotCallLeader = input.turn.uncallable != nil
+        if !probes.isEmpty, let leader = leaderBehindLossyLink { input.turn.uncallable = leader }
         intake.admit(&input.turn.requests, to: &replica, into: &effects.group)
         replica.step(&input.turn, on: log, into: &effects.group)
         intake.settle(&replica, &effects.group, queued: &effects.queued)
@@ -153,6 +156,7 @@ public struct Node: ~Copyable {
         case .disconnected(let id): disconnected(id, &turn, into: &effects)
         case .streamEnded(let id, let reason): streamEnded(id, reason, &turn, into: &effects)
         case .greeted(let id, let answer): greeted(id, answer, &turn, into: &effects)
+        case .probed(let id, let isStalled): probed(id, isStalled: isStalled, into: &effects)
         case .returnPath(let id, let isOpen): noteReturnPath(from: id, isOpen: isOpen, &turn, into: &effects)
         case .greetedBy(let hello):
             noteAddress(in: hello)
@@ -174,6 +178,7 @@ public struct Node: ~Copyable {
         var next = min(log.deadline, comparing.at, relocation.searchAt, publishAt, intake.hasMore ? now : replica.deadline)
         for place in peers.indices { next = min(next, peers[place].greetAt) }
         if forwards.count > 0 { next = min(next, forwardsExpiry) }
+        for probe in probes { next = min(next, probe.dueAt) }
         for transfer in transfers { next = min(next, transfer.deadline) }
         if let enrolment { next = min(next, enrolment.deadline) }
         if let claim { next = min(next, claim.deadline) }
@@ -206,7 +211,7 @@ public struct Node: ~Copyable {
     public func objection(to header: Header, from certified: String?, now: Instant) -> String? {
         if header.cluster != identity.cluster { return "this member belongs to cluster \(identity.cluster), not to \(header.cluster)" }
         if header.group != 0 { return "there is no group \(header.group) here" }
-        if header.to != identity.member { return "this is member \(identity.member), not \(header.to): was its disk replaced?" }
+        if header.to != identity.member { return objection(toReceiver: header.to) }
         guard let certified else { return nil }
         if let name = peers.first(where: { $0.id == header.from })?.name ?? replica.configuration[header.from]?.name {
             return name == certified ? nil : "the message claims to be from \(name), but the certificate is \(certified)'s"
@@ -216,6 +221,12 @@ public struct Node: ~Copyable {
         let alone = min(now - startedAt, replica.leaderHeard(before: now) ?? now - startedAt)
         guard replica.leader != header.from, !replica.configuration.members.isEmpty, alone < limits.strangerPatience else { return nil }
         return "\(certified) is not a known member of this cluster"
+    }
+
+    private func objection(toReceiver id: MemberID) -> String {
+        let meant = replica.configuration[id]?.name
+        if meant == identity.name { return "this is member \(identity.member), not \(id): was its disk replaced?" }
+        return "this is \(identity.name), member \(identity.member), not \(meant ?? "member \(id)"): the sender's address for it leads here"
     }
 
     /// Whether a message that begins an exchange may leave: the peer has said who it is. Answers go back the way the question came.

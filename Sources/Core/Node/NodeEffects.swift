@@ -95,4 +95,6 @@ public enum PeerNote: Sendable, Equatable {
     case admitting(String, replacing: MemberID?)
     /// This member cannot connect to that one, and tries that one's connection.
     case usesReturnPath(MemberID)
+    /// The link to that member has begun to lose large messages, or carries them again.
+    case linkChanged(MemberID, isLossy: Bool)
 }

@@ -10,6 +10,8 @@ public struct NodeLimits: Sendable {
     public var greetingPause = Interval.milliseconds(200)
     /// Before it tells its leader that it cannot connect to it.
     public var callPatience = Interval.seconds(3)
+    /// Between two probes of a link.
+    public var probePause = Interval.seconds(3)
     /// For so long it has to be without a leader before it listens to a certificate that its configuration does not name.
     public var strangerPatience = Interval.seconds(3)
     /// Before it sends a piece again that the other side could not take yet.

@@ -10,6 +10,10 @@ public enum Order: Sendable {
     /// Keep a connection to this member until `disconnect`; `Heard.connected` tells each time that one is made.
     case connect(MemberID, address: String)
     case disconnect(MemberID)
+    /// Another member has answered on this one's connection. Close it, and resolve the name again for the next one.
+    case redial(MemberID)
+    /// Send a message that fills several packets, on a connection of its own. Answered by `Heard.probed`.
+    case probe(MemberID, address: String)
     /// Say Hello on the connection. Answered by `Heard.greeted`.
     case greet(MemberID, Hello)
     /// Pass writes on to the leader. Answered by `Heard.forwarded`, unless it is cancelled.
@@ -38,6 +42,8 @@ public enum Heard: Sendable {
     /// The member does not take this one's entries any more, though the connection stands.
     case streamEnded(MemberID, String)
     case greeted(MemberID, Result<Hello, CallFailure>)
+    /// `isStalled`: the connection was accepted, but the message was not answered in time.
+    case probed(MemberID, isStalled: Bool)
     /// A peer's connection can carry this member's calls too, or can no longer.
     case returnPath(MemberID, isOpen: Bool)
     /// Somebody has said Hello to this member.

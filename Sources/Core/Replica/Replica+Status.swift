@@ -48,6 +48,11 @@ extension Replica {
     public var isFirstCommitOverdue: Bool { core.raft.isFirstCommitOverdue }
     public var cannotStore: Bool { core.raft.cannotStore }
     public var slowMembers: [(member: MemberID, slowness: Slowness)] { core.raft.slowMembers }
+    /// A wall clock that differs from the others' by more than this is reported.
+    public static let clockToleranceMs: Int64 = 5_000
+    public var clockOffsets: [(member: MemberID, offsetMs: Int64)] { core.raft.clockOffsets }
+    public func lag(of member: MemberID) -> Interval? { core.raft.lag(of: member) }
+    public var isAskedToProbe: Bool { core.raft.isAskedToProbe }
     public var unsyncedBytes: Int { core.raft.unsyncedBytes }
     public var durableIndex: Index { core.raft.durableIndex }
     public var durableEnd: LogPosition { LogPosition(index: durableIndex, term: core.raft.term(at: durableIndex) ?? 0) }

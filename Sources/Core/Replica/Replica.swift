@@ -143,7 +143,7 @@ public struct Replica: ~Copyable {
         if watchers.hasMore || leases.isFilling || memory.mayRepack(applier) { return core.now }
         var next = min(core.raft.deadline, watchers.deadline)
         next = min(next, writes.deadline(proposingAt: proposesAt, core))
-        next = min(next, reads.deadline(awaitsLongEntry: applier.longEntry != nil, core))
+        next = min(next, reads.deadline(extendedFrom: applier.extendsWaitsFrom(core), core))
         next = min(next, forwarder.deadline(core))
         next = min(next, memory.delaysEntries(core) ? .never : applier.deadline(core), memory.deadline)
         next = min(next, leases.deadline(core))

@@ -59,6 +59,8 @@ final class PeerConnection {
         connect()
     }
 
+    func redial() { channel.abandonServer() }
+
     func offerTunnels() {
         guard channel.state == .ready, channel.connectionSource == nil else { return }
         tunnels = tunnels ?? TunnelOffers(on: channel, to: peers.server, peers.header(to: id))

@@ -14,6 +14,9 @@ final class Peers {
     /// Between members: a batch of 1 MiB, the largest entry that a segment holds, and what is around them.
     static let maxMessageBytes = 18 << 20
 
+    /// More than a jumbo frame holds.
+    private static let probeBytes = 10_000
+
     let loop: Loop
     let engine: Engine
     let options: MemberOptions
@@ -102,6 +105,8 @@ final class Peers {
             traffic[id] = traffic[id] ?? PeerTraffic()
             connections[id] = PeerConnection(to: id, at: address, of: self)
         case .disconnect(let id): connections.removeValue(forKey: id)?.close()
+        case .redial(let id): connections[id]?.redial()
+        case .probe(let id, let address): probe(id, at: address)
         case .greet(let id, let hello): greet(id, hello)
         case .forward(let call, let id, let writes): forward(call, to: id, writes)
         case .cancel(let call): forwards.removeValue(forKey: call)?.handle?.cancel()
@@ -130,6 +135,21 @@ final class Peers {
         OneCall.make(on: loop, to: address, named: name, by: options, .hello, codec.encode(hello), timeout: options.peerTimeouts.answer) {
             [self] result in
             engine.input.heard.append(.introduced(call, result.hello))
+        }
+    }
+
+    private func probe(_ id: MemberID, at address: String) {
+        let timeout = options.peerTimeouts.answer
+        var route = options.route(toPeerAt: address, named: engine.node.peer(id)?.name, on: loop)
+        // A TLS handshake has large messages too. If it stalls, the connection must still be open when the call times out.
+        route.options.connectTimeout = timeout * 2
+        route.options.waitForReady = route.options.allowsPlain
+        let channel = route.channel(on: loop)
+        channel.unary(.propose, message: codec.encodeProbe(header(to: id), paddingBytes: Self.probeBytes), timeout: timeout) {
+            [engine] result in
+            let isStalled = result.status.code == .deadlineExceeded && channel.peerAddress != nil
+            channel.close()
+            engine.input.heard.append(.probed(id, isStalled: isStalled))
         }
     }
 

@@ -99,6 +99,10 @@ final class RaftService {
         server.register(reading: Wire.Path.raftPropose, maxMessageBytes: Peers.maxMessageBytes) {
             [unowned self] call, span throws(Wire.DecodeFailure) in
             let (header, writes, traceparents) = try codec.decodePropose(span)
+            // A probe tests the real link, so it passes the fault switch.
+            if writes.isEmpty, engine.node.objection(to: header, from: call.certificate?.name, now: peers.loop.now) == nil {
+                return call.reply(codec.encode([ForwardResult](), peers.header(to: 0)))
+            }
             guard accepts(header, call) else { return peers.answerInVain(call) }
             // No follower passes on what is no command: whoever sends thousands of them gets one answer.
             guard !writes.contains(where: { $0.proposal.kind == .command && $0.proposal.data.isEmpty }) else {

@@ -173,6 +173,11 @@ final class EventLog {
         case .admitting(let name, let lost?):
             log.warning(
                 "\(name) has lost its data: replacing it by a member that votes once it has caught up", metadata: ["old_id": "\(lost)"])
+        case .linkChanged(let peer, isLossy: true):
+            log.warning(
+                "large messages to \(name(of: peer)) are lost, although small ones arrive. Check the MTU of the network between the two",
+                metadata: ["address": "\(address(of: peer))"])
+        case .linkChanged(let peer, isLossy: false): log.notice("the link to \(name(of: peer)) no longer drops only large messages")
         case .usesReturnPath(let peer):
             log.warning(
                 "cannot connect to \(name(of: peer)), so using its connection to this member. Check DNS, firewalls and its peer URL",

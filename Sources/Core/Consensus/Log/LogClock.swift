@@ -39,6 +39,9 @@ struct LogClock: Sendable {
         since = now
     }
 
+    /// How long ago it was `time` in the log.
+    func age(of time: UInt64, at now: Instant) -> Interval { .milliseconds(ms - min(ms, time)) + (now - since) }
+
     /// When an entry is due that brings the log's time to `time`, or as far as one may.
     func instant(of time: UInt64) -> Instant {
         since + min(.milliseconds(time > ms ? time - ms : 0), Self.longestStep)

@@ -19,7 +19,8 @@ public struct Message: Sendable, Equatable {
         case appendEntriesReply(AppendEntriesReply)
         case readIndex(ReadIndex)
         case readIndexReply(ReadIndexReply)
-        case timeoutNow
+        /// `isChosen`: an operator named the receiver, so priorities must not undo the transfer soon.
+        case timeoutNow(isChosen: Bool = false)
     }
 
     public init(cluster: ClusterID, group: UInt64 = 0, from: MemberID, to: MemberID, term: Term, body: Body) {
@@ -82,6 +83,8 @@ public struct AppendEntries: Sendable, Equatable {
     public var lostThrough = LogPosition.start
     /// Neither the leader's disk nor a quorum of others finishes a write.
     public var isStalled = false
+    /// Another follower cannot call the leader, so the receiver should test its own link.
+    public var asksForProbe = false
     /// For the receiver, should it lead next: see `LeaseCheckpointer`. Nil: no news.
     public var silentLeases: [SilentLease]?
 
@@ -131,7 +134,7 @@ public struct AppendEntriesReply: Sendable, Equatable {
     public var silence: Interval
     /// Whether the follower's disk has no room for commands.
     public var isDiskFull: Bool
-    /// The follower hears the leader, but cannot connect to it.
+    /// The follower hears the leader, but cannot connect to it, or cannot send it large messages.
     public var cannotCall: Bool
     /// See `Input.diskRoom`.
     public var diskRoom: Int?
@@ -142,6 +145,8 @@ public struct AppendEntriesReply: Sendable, Equatable {
     public var backpressure: Backpressure?
     /// Nil from a member of an older version.
     public var speed: Speed?
+    /// Sent twice a second, and never by a member of an older version.
+    public var clocks: ClockReading?
 
     public init(
         result: Result, lastLogIndex: Index, round: UInt64, silence: Interval = .zero, isDiskFull: Bool = false, cannotCall: Bool = false,
@@ -159,6 +164,18 @@ public struct AppendEntriesReply: Sendable, Equatable {
         self.isShortOfMemory = isShortOfMemory
         self.backpressure = backpressure
         self.speed = speed
+    }
+}
+
+/// What a follower's clocks showed when it replied, in milliseconds since 1970. It is only reported, and decides nothing.
+public struct ClockReading: Sendable, Equatable {
+    public var wallMs: UInt64
+    /// The time of the newest entry in its log.
+    public var logMs: UInt64
+
+    public init(wallMs: UInt64, logMs: UInt64) {
+        self.wallMs = wallMs
+        self.logMs = logMs
     }
 }
 

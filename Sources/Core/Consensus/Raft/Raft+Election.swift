@@ -344,6 +344,7 @@ extension Raft {
         if leader != found {
             leader = found
             reads.askAgain()
+            if let found, electorate.hasPriorities { noteTenure(of: found) }
         }
         effects.note(.becameFollower(term: term, leader: found))
     }
@@ -377,6 +378,7 @@ extension Raft {
         leading.quorumDeadline = now + parameters.electionTimeout.upperBound
         leading.priorityDeadline = now + parameters.priorityInterval
         leading.priorityPause = parameters.priorityInterval
+        if following.chosenFor == term { leading.chosenUntil = now + parameters.chosenTenure }
         effects.note(.becameLeader(term: term))
         adjustPeers()
         if sabotage != .noNoop {

@@ -24,6 +24,7 @@ extension Raft {
         following.heard = message.from
         following.trustedUntil = now + parameters.trust
         if request.isStalled { following.stallHeardAt = now }
+        following.isAskedToProbe = request.asksForProbe
         mayWin = false
         awaitsElection = false
         vainCampaigns = 0
@@ -157,6 +158,9 @@ extension Raft {
         following.owed = (following.leaderCommit, now)
     }
 
+    /// See `AppendEntries.asksForProbe`.
+    public var isAskedToProbe: Bool { following.isAskedToProbe && role == .follower }
+
     /// The highest index known to be committed. This member may not have that entry yet.
     public var knownCommit: Index { max(commitIndex, following.leaderCommit) }
 
@@ -213,6 +217,7 @@ extension Raft {
             (reply.result, reply.round) = (provisional, 0)
             return send(.appendEntriesReply(reply), to: leader, into: &effects)
         }
+        if now >= following.clocksDueAt { reply.clocks = readClocks() }
         if case .success(let index) = result { following.acknowledged = max(following.acknowledged, index) }
         sendWhenTermIsDurable(.appendEntriesReply(reply), to: leader, into: &effects)
     }

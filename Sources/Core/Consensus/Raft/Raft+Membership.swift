@@ -65,6 +65,7 @@ extension Raft {
 
     /// "The new configuration takes effect on each server as soon as it is added to that server's log" (4.1).
     mutating func adopt(_ configuration: Configuration, at index: Index, into effects: inout Effects) {
+        notePriorities(changingTo: configuration)
         configurations.append(PlacedConfiguration(index: index, configuration: configuration))
         effects.note(.configurationAdopted(index: index))
         if configuration[id] != nil { isRemoved = false }
@@ -131,6 +132,7 @@ extension Raft {
             var progress =
                 peer(member.id).map { peers[$0] } ?? Progress(id: member.id, next: log.lastIndex.next, now: now)
             progress.farewell = nil
+            progress.priority = member.priority
             if member.standing != .joining {
                 progress.catchUp = nil
             } else if progress.catchUp == nil {

@@ -35,7 +35,7 @@ extension Raft {
         case .appendEntriesReply(let reply): receive(reply, of: message, into: &effects)
         case .readIndex(let request): receive(request, of: message, into: &effects)
         case .readIndexReply(let reply): receive(reply, of: message, into: &effects)
-        case .timeoutNow: receiveTimeoutNow(message, into: &effects)
+        case .timeoutNow(let isChosen): receiveTimeoutNow(message, isChosen: isChosen, into: &effects)
         case .requestVote, .requestVoteReply: break
         }
     }

@@ -1,105 +1,55 @@
 @_spi(Sabotage) import Base
 
-/// Who should lead: a member whose disk has room, whose port is open, whose log is applied and that is not slow; of those the
-/// one that an operator prefers, by the priorities in the configuration. These things decide no election, which would make elections
-/// slower; a leader hands over to a voter that is better placed and up to date (3.10).
+/// Of the healthy voters, the one with the highest priority leads. Priorities decide no election: the leader hands over (3.10).
+/// See docs/internals/decisions/consensus.md.
 extension Raft {
-    /// A leader has heard lately that some member's disk is full.
-    public var hearsOfFullDisk: Bool {
-        role == .leader && peers.contains { $0.isDiskFull && now - $0.lastContact <= parameters.electionTimeout.upperBound }
-    }
-
-    /// The voters that have lately told a leader that they are short of memory. Learners do not count, as for the quota.
-    public var memoryShortages: [(wantsCompaction: Bool, backpressure: Backpressure?)] {
-        guard role == .leader else { return [] }
-        return peers.filter {
-            ($0.isShortOfMemory || $0.backpressure != nil) && electorate.includes($0.id)
-                && now - $0.lastContact <= parameters.electionTimeout.upperBound
-        }.map { ($0.isShortOfMemory, $0.backpressure) }
-    }
-
-    /// A leader has heard lately that some member replays its log and lacks only time: it has the entries that the leader has applied.
-    /// After `replayPatience` that member counts as slow, and holds up nobody.
-    public var hearsOfReplay: Bool {
-        role == .leader
-            && peers.contains {
-                guard let since = $0.replayingSince, now - since < parameters.replayPatience else { return false }
-                return $0.match >= appliedIndex && now - $0.lastContact <= parameters.electionTimeout.upperBound
-            }
-    }
-
-    /// On a leader: the least room on its own disk, or on that of a follower that it has heard lately.
-    public var leastDiskRoom: Int {
-        peers.indices.reduce(diskRoom ?? .max) { least, place in
-            now - peers[place].lastContact <= parameters.electionTimeout.upperBound ? min(least, peers[place].diskRoom ?? .max) : least
-        }
-    }
-
-    mutating func preferOthers(into effects: inout Effects) {
-        let yields = isTooSlowToLead
-        guard yields || isDiskFull || isUnreachable || isReplaying || electorate.hasPriorities, leading.transfer == nil,
-            now >= leading.priorityDeadline, commitIndex >= leading.termStart, configurationIndex <= commitIndex
-        else { return }
-        // A leader takes no writes while its disk is full. The others can commit them without it, if enough of them have room.
-        let givesWay = isReplaying || (isDiskFull || isUnreachable) && othersHaveRoom && sabotage != .fullDiskLeads
+    /// With each heartbeat, while some voter has a priority.
+    mutating func reviewPriorities(into effects: inout Effects) {
+        for place in peers.indices { reviewSteadiness(place) }
+        guard mayHandOver, now >= leading.chosenUntil else { return }
         let own = configuration[id]?.priority ?? 0
-        var best: Configuration.Member?
-        for member in configuration.members where member.isVoter && (givesWay || yields || member.priority > own) {
-            guard member.priority > best?.priority ?? 0 || best == nil, let place = peer(member.id),
-                peers[place].mode == .replicate, peers[place].match >= commitIndex, hasRoom(place), !peers[place].isReplaying,
-                givesWay || !isSlow(peers[place]) && (!yields || isMuchQuicker(place))
-            else { continue }
-            best = member
+        let preferred = peers.indices.filter { place in
+            let priority = effectivePriority(place)
+            let outranks = priority > own || priority == own && sabotage == .equalPriorityLeads
+            return outranks && !peers[place].cannotCall && hasServedProbation(place)
         }
-        guard let target = best?.id else { return }
-        if yields { yieldedUntil = now + parameters.yieldPause }
-        // Should it come to nothing, writers are not made to wait again soon.
-        leading.priorityDeadline = now + leading.priorityPause
-        let longest = Interval.seconds(300)
-        leading.priorityPause = min(leading.priorityPause + leading.priorityPause, longest)
-        leading.transfer = Leading.Transfer(
-            target: target, deadline: now + parameters.electionTimeout.upperBound, isOwn: true)
-        effects.note(.transferStarted(to: target))
+        guard let best = preferred.max(by: { peers[$0].priority < peers[$1].priority }) else { return }
+        peers[best].steadySince = nil
+        probations.extend(of: peers[best].id, at: now, parameters)
+        startOwnTransfer(to: peers[best].id, into: &effects)
     }
 
-    /// Whether so many followers have said that their disks are full that no command could be committed.
-    public var hasFullQuorum: Bool {
-        role == .leader && electorate.voters.count { voter in !(peer(voter).map { peers[$0].isDiskFull } ?? false) } < electorate.quorum
+    /// Health outranks priority, so the priority of an unhealthy voter counts as 0.
+    func effectivePriority(_ place: Int) -> UInt8 { canTakeOver(place) && !isSlow(peers[place]) ? peers[place].priority : 0 }
+
+    /// A peer is steady while it answers, and gets each entry within an election timeout of its commit.
+    private mutating func reviewSteadiness(_ place: Int) {
+        if peers[place].match >= peers[place].owed.index { peers[place].owed = (commitIndex, now) }
+        let oldest = min(peers[place].lastContact, peers[place].owed.since)
+        let keepsUp = peers[place].hasAnswered && peers[place].mode == .replicate && now - oldest <= parameters.electionTimeout.lowerBound
+        peers[place].steadySince = keepsUp ? peers[place].steadySince ?? now : nil
     }
 
-    /// Followers with full disks refuse commands, and so never get the entries behind them: the leader's first entry, which reads wait
-    /// for; a compaction, which would make room; a change of members. If the followers that lack these commands are a quorum, the
-    /// leader steps down and lets them elect one of their own.
-    ///
-    /// A leader that still serves reads waits for `refusalPatience` first. It stays while a log write waits for room on its own disk
-    /// or on those followers' disks: votes become durable only after that write, so nobody could be elected.
-    mutating func yieldToFullDisks(into effects: inout Effects) {
-        let isNew = commitIndex < leading.termStart
-        let refused = isNew ? leading.termStart.previous : commitIndex.next
-        let refusing = electorate.voters.count { voter in
-            peer(voter).map { peers[$0].isDiskFull && peers[$0].match < refused && (isNew || peers[$0].lastLogIndex == peers[$0].match) }
-                ?? false
-        }
-        guard refusing >= electorate.quorum, refused <= log.lastIndex else { return leading.refusal = nil }
-        let since = leading.refusal.flatMap { $0.index == refused ? $0.since : nil } ?? now
-        leading.refusal = (refused, since)
-        let hasWaited = now >= since + parameters.refusalPatience && durability.durableIndex == log.lastIndex
-        guard isNew ? now >= leading.priorityDeadline : hasWaited else { return }
-        stepDown(.othersFull, into: &effects)
-        electionDeadline = electionDeadline + parameters.electionTimeout.upperBound + parameters.electionTimeout.upperBound
+    private func hasServedProbation(_ place: Int) -> Bool {
+        guard let since = peers[place].steadySince else { return false }
+        return now - since >= probations.length(of: peers[place].id, at: now, parameters)
     }
 
-    /// A quorum hears this leader and cannot connect to it, as behind a firewall. Clients probably cannot either.
-    private var isUnreachable: Bool {
-        peers.indices.count { peers[$0].cannotCall && electorate.includes(peers[$0].id) } >= electorate.quorum
+    /// This member begins to follow `leader`.
+    mutating func noteTenure(of leader: MemberID) {
+        guard let priority = configuration[leader]?.priority, priority > 0 else { return }
+        // Equal voters stand in for each other, so the failure of one must not delay the return of the other.
+        probations.end { [configuration] in $0 != leader && configuration[$0]?.priority ?? 0 <= priority }
+        probations.extend(of: leader, at: now, parameters)
     }
 
-    /// Whether other voters make a quorum that can write commands.
-    private var othersHaveRoom: Bool {
-        electorate.voters.count { voter in peer(voter).map { hasRoom($0) } ?? false } >= electorate.quorum
-    }
-
-    private func hasRoom(_ place: Int) -> Bool {
-        !peers[place].isDiskFull && now - peers[place].lastContact <= parameters.electionTimeout.lowerBound
+    /// New priorities are the operator's latest word, and take effect without delay.
+    mutating func notePriorities(changingTo next: Configuration) {
+        let before = configuration.members.filter { $0.priority > 0 }
+        let after = next.members.filter { $0.priority > 0 }
+        guard !before.elementsEqual(after, by: { $0.name == $1.name && $0.priority == $1.priority }) else { return }
+        probations = Probations()
+        leading.chosenUntil = .zero
+        for place in peers.indices { peers[place].steadySince = nil }
     }
 }

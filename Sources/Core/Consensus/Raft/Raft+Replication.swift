@@ -55,11 +55,13 @@ extension Raft {
                 if peers[place].loadFailed { peers[place].load = nil }
             }
             reviewSpeeds(into: &effects)
+            leading.asksForProbe = peers.indices.contains { peers[$0].cannotCall && isInContact($0) }
+            if electorate.hasPriorities { reviewPriorities(into: &effects) }
         }
         if now >= leading.askAllAt { askAllVoters() }
         startReadRound(isBusy: isBusy, into: &effects)
         takeLeave(into: &effects)
-        preferOthers(into: &effects)
+        giveWayIfUnfit(into: &effects)
         // Followers in step are sent the array that goes to the disk: packed once, gathered once.
         let fresh = effects.write?.entries ?? []
         for place in peers.indices { serve(place, fresh: fresh, into: &effects) }
@@ -158,6 +160,7 @@ extension Raft {
             prevLogIndex: previous, prevLogTerm: previousTerm ?? 0, entries: entries, leaderCommit: commitIndex,
             round: leading.round, silence: silenceAsked)
         request.isStalled = leadsStall
+        request.asksForProbe = leading.asksForProbe
         if let loss = peers[place].loss, !loss.isMended {
             // An entry that the log no longer has is committed, and so is the last one that the snapshot covers.
             let index = max(min(loss.through, durability.durableIndex), log.baseIndex)
@@ -230,6 +233,7 @@ extension Raft {
         peers[place].lastLogIndex = reply.lastLogIndex
         peers[place].diskRoom = reply.diskRoom
         peers[place].cannotCall = reply.cannotCall
+        if let reading = reply.clocks { note(reading, of: place) }
         peers[place].isShortOfMemory = reply.isShortOfMemory
         peers[place].backpressure = reply.backpressure
         peers[place].replayingSince = reply.isReplaying ? peers[place].replayingSince ?? now : nil
@@ -303,6 +307,7 @@ extension Raft {
     mutating func lostStream(to member: MemberID, into effects: inout Effects) {
         guard role == .leader, let place = peer(member) else { return }
         peers[place].hasAnswered = false
+        peers[place].steadySince = nil
         guard peers[place].mode == .replicate else { return }
         peers[place].probe()
         effects.note(.probing(member, next: peers[place].next))

@@ -12,9 +12,12 @@ public enum TransferRefusal: Sendable, Equatable {
 
 /// Handing leadership to another member (3.10): it is brought up to date, then told to campaign at once.
 extension Raft {
-    mutating func startTransfer(to target: MemberID, into effects: inout Effects) {
+    mutating func startTransfer(to target: MemberID, isChosen: Bool, into effects: inout Effects) {
         if let transfer = leading.transfer, transfer.target == target {
-            leading.transfer.update { $0.isOwn = false }
+            leading.transfer.update {
+                $0.isOwn = false
+                $0.isChosen = isChosen
+            }
             return
         }
         guard transferRefusal(to: target) == nil else {
@@ -23,7 +26,13 @@ extension Raft {
             return
         }
         leading.transfer = Leading.Transfer(
-            target: target, deadline: now + parameters.electionTimeout.upperBound)
+            target: target, deadline: now + parameters.electionTimeout.upperBound, isChosen: isChosen)
+        effects.note(.transferStarted(to: target))
+    }
+
+    /// A transfer that nobody has asked for.
+    mutating func startOwnTransfer(to target: MemberID, into effects: inout Effects) {
+        leading.transfer = Leading.Transfer(target: target, deadline: now + parameters.electionTimeout.upperBound, isOwn: true)
         effects.note(.transferStarted(to: target))
     }
 
@@ -36,24 +45,26 @@ extension Raft {
         return now - peers[place].lastContact <= parameters.electionTimeout.upperBound ? nil : .silent
     }
 
-    /// The voter best suited to take over, of those that are not silent: the one with the longest acknowledged log. Voters that
+    /// The voter best suited to take over, of those that are not silent: by health, then priority, then acknowledged log. Voters that
     /// are slow, replay their logs or wait for a snapshot come last. Nil when this member does not lead.
     public var heir: MemberID? {
         guard role == .leader else { return nil }
-        func rank(_ peer: Progress) -> (Int, Index, Instant) {
-            (peer.isReplaying || peer.mode == .snapshot ? 0 : peer.suspicion?.isConfirmed == true ? 1 : 2, peer.match, peer.lastContact)
+        func rank(_ place: Int) -> (Int, UInt8, Index, Instant) {
+            let peer = peers[place]
+            let health = peer.isReplaying || peer.mode == .snapshot ? 0 : peer.suspicion?.isConfirmed == true ? 1 : 2
+            return (health, effectivePriority(place), peer.match, peer.lastContact)
         }
-        let voters = peers.filter { electorate.includes($0.id) && now - $0.lastContact <= parameters.electionTimeout.upperBound }
-        return voters.max { rank($0) < rank($1) }?.id
+        let voters = peers.indices.filter { electorate.includes(peers[$0].id) && isInContact($0) }
+        return voters.max { rank($0) < rank($1) }.map { peers[$0].id }
     }
+
+    func isInContact(_ place: Int) -> Bool { now - peers[place].lastContact <= parameters.electionTimeout.upperBound }
 
     /// Begins to hand over of its own accord, once in a term; false when that was tried, or is under way.
     mutating func handsOver(to target: MemberID?, into effects: inout Effects) -> Bool {
         guard leading.transfer == nil, !leading.hasTriedToHandOver, let target else { return false }
         leading.hasTriedToHandOver = true
-        leading.transfer = Leading.Transfer(
-            target: target, deadline: now + parameters.electionTimeout.upperBound, isOwn: true)
-        effects.note(.transferStarted(to: target))
+        startOwnTransfer(to: target, into: &effects)
         return true
     }
 
@@ -68,7 +79,7 @@ extension Raft {
         else { return }
         leading.transfer.update { $0.isSent = true }
         renounceLease()
-        send(.timeoutNow, to: transfer.target, into: &effects)
+        send(.timeoutNow(isChosen: transfer.isChosen), to: transfer.target, into: &effects)
         effects.note(.timeoutNowSent(to: transfer.target))
     }
 
@@ -87,12 +98,13 @@ extension Raft {
 
     /// "The target server starts a new election as if its election timer had elapsed" (3.10): without a pre-vote,
     /// which the others would refuse while they hear their leader, and with leave to disrupt it (4.2.3).
-    mutating func receiveTimeoutNow(_ message: Message, into effects: inout Effects) {
+    mutating func receiveTimeoutNow(_ message: Message, isChosen: Bool, into effects: inout Effects) {
         guard electorate.mayCampaign, !hasLostEntries, role != .leader, leader == nil || leader == message.from else {
             ignore(message, .notExpected, into: &effects)
             return
         }
         if sabotage == .transferAsksFirst { return preCampaign(into: &effects) }
+        if isChosen { following.chosenFor = term.next }
         campaign(transfer: true, into: &effects)
     }
 }

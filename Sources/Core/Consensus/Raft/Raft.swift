@@ -60,6 +60,7 @@ public struct Raft: ~Copyable {
     /// See `Speed.hasYielded`.
     var yieldedUntil = Instant.zero
     var uncallable: MemberID?
+    var probations = Probations()
     var hardStateChanged = false
     var truncateFrom: Index?
     var restartAfter: Index?
@@ -174,7 +175,7 @@ public struct Raft: ~Copyable {
         }
         if !input.reads.isEmpty { take(input.reads, into: &effects) }
         if input.wantsLease, role == .leader { wantLease() }
-        if let target = input.transferTo { startTransfer(to: target, into: &effects) }
+        if let target = input.transferTo { startTransfer(to: target, isChosen: input.isTargetChosen, into: &effects) }
         issueWrite(into: &effects)
         if role == .leader { lead(isBusy: input.areReadsShared, into: &effects) } else { askForReadIndex(into: &effects) }
         if commitIndex > before.commitIndex { effects.commitIndex = commitIndex }

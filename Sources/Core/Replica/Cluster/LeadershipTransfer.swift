@@ -15,6 +15,7 @@ struct LeadershipTransfer: ~Copyable {
     var deadline: Instant { current?.expiry ?? .never }
 
     mutating func begin(_ request: RequestID, to target: MemberID?, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
+        let isChosen = target != nil
         guard core.raft.role == .leader, current == nil, let target = target ?? core.raft.heir else {
             let failure =
                 core.raft.role != .leader
@@ -26,6 +27,7 @@ struct LeadershipTransfer: ~Copyable {
         }
         current = PendingTransfer(id: request, expiry: core.now + core.limits.transferTimeout)
         core.input.transferTo = target
+        core.input.isTargetChosen = isChosen
     }
 
     /// `target`: to whom this step was to begin a transfer. Only such a step refuses one.

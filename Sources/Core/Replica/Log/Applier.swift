@@ -11,12 +11,13 @@ struct Applier: ~Copyable {
     private var isLoadingToApply = false
     /// The next entry, while another thread applies it. Invariant: no other entry is applied meanwhile.
     private(set) var longEntry: LongEntry?
+    private var longEntryBeganAt = Instant.zero
     /// Whether the last turn left its committed entries to this one.
     private var hasPostponedApply = false
     /// The last entry of the log at the start. Nil once it is applied, with all that was committed meanwhile.
     private var replayEnd: Index?
-    /// The commit index that the store is on its way to, and since when.
-    private var applying: (through: Index, since: Instant) = (0, .zero)
+    /// The commit index that the store is on its way to, when it set out, and when it is late.
+    private var applying: (through: Index, since: Instant, expiry: Instant) = (0, .zero, .zero)
     /// This member fell far behind in applying while it followed, and has not caught up since.
     private(set) var hasBacklog = false
     /// The last write of a client that this process has applied.
@@ -32,6 +33,15 @@ struct Applier: ~Copyable {
 
     func isReplaying(_ core: borrowing ReplicaCore) -> Bool {
         hasBacklog || isWarmingUp && core.keyspace.appliedIndex < core.raft.knownCommit
+    }
+
+    /// The running long entry extends every wait that would have ended at this instant or later. Nil if none runs.
+    ///
+    /// One long entry delays all members alike. But a follower that begins one after a wait has run out has fallen behind, and its
+    /// clients are better served elsewhere. A leader's clients have nowhere better to go.
+    func extendsWaitsFrom(_ core: borrowing ReplicaCore) -> Instant? {
+        guard longEntry != nil else { return nil }
+        return core.raft.role == .leader || core.limits.sabotage == .longEntriesExcused ? .zero : longEntryBeganAt
     }
 
     /// A long entry's copy holds the same waste, so sweeping would free nothing.
@@ -79,6 +89,7 @@ struct Applier: ~Copyable {
     ) -> Outcome? {
         guard !core.keyspace.isLong(entry, leasedKeys: core.limits.leasedKeysPerTurn) else {
             longEntry = LongEntry(entry, on: core.keyspace, wantsResult: wantsResult)
+            longEntryBeganAt = core.now
             effects.longEntry = longEntry
             return nil
         }
@@ -120,10 +131,15 @@ struct Applier: ~Copyable {
 
     /// A member that was cut off, or whose disk hung, has a backlog like one that restarts.
     mutating func noteBacklog(_ core: borrowing ReplicaCore) {
-        if core.keyspace.appliedIndex >= applying.through || longEntry != nil { applying = (core.raft.commitIndex, core.now) }
+        let expiry = core.now + core.limits.backlogPatience
+        if core.keyspace.appliedIndex >= applying.through {
+            applying = (core.raft.commitIndex, core.now, expiry)
+        } else if let from = extendsWaitsFrom(core), applying.since + core.limits.backlogPatience >= from {
+            applying.expiry = expiry
+        }
         if core.keyspace.appliedIndex >= core.raft.commitIndex {
             hasBacklog = false
-        } else if core.raft.role != .leader, core.now - applying.since >= core.limits.backlogPatience {
+        } else if core.raft.role != .leader, core.now >= applying.expiry {
             hasBacklog = true
         }
     }

@@ -34,11 +34,12 @@ extension Replica {
     }
 
     mutating func finishLongEntry(into effects: inout ReplicaEffects) {
+        // The wait was no sign that this member lags.
+        reads.extendExpiries(from: applier.extendsWaitsFrom(core), core)
+        applier.noteBacklog(core)
         let long = applier.endLongEntry()
         upkeep.isDirty = true
         defer { effects.released = long.release() }
-        // The wait was no sign that this member lags.
-        reads.extendExpiries(core)
         // A leader's snapshot may have overtaken it.
         guard long.entry.index == core.keyspace.appliedIndex.next || core.limits.sabotage == .longEntryUndoesSnapshot else { return }
         do {

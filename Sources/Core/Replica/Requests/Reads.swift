@@ -14,7 +14,19 @@ struct Reads: ~Copyable {
         var index: Index
         /// By then it must be applied. Invariant: expiries ascend.
         var expiry: Instant
+        /// Before long entries extended it.
+        let firstExpiry: Instant
         var requests: [HeldRequest]
+
+        init(index: Index, expiry: Instant, requests: [HeldRequest]) {
+            self.index = index
+            self.expiry = expiry
+            firstExpiry = expiry
+            self.requests = requests
+        }
+
+        /// See `Applier.extendsWaitsFrom`.
+        func isExtended(from instant: Instant?) -> Bool { instant.map { firstExpiry >= $0 } ?? false }
     }
 
     /// Linearizable reads that wait for their round to begin.
@@ -37,9 +49,9 @@ struct Reads: ~Copyable {
         }
     }
 
-    func deadline(awaitsLongEntry: Bool, _ core: borrowing ReplicaCore) -> Instant {
+    func deadline(extendedFrom: Instant?, _ core: borrowing ReplicaCore) -> Instant {
         if !gathered.isEmpty, rounds.count < core.limits.maxReadRounds { return core.now }
-        return awaitsLongEntry || confirmed.isEmpty ? .never : confirmed[0].expiry
+        return confirmed.isEmpty || confirmed[0].isExtended(from: extendedFrom) ? .never : confirmed[0].expiry
     }
 
     mutating func gather(_ request: Request, _ expiry: Instant, _ forwarder: inout Forwarder, _ core: borrowing ReplicaCore) {
@@ -103,18 +115,20 @@ struct Reads: ~Copyable {
     }
 
     /// A round is due once its index is applied. It fails after `leaderWait`, or at once when the disk hangs or has no room.
-    mutating func popDueRound(awaitsLongEntry: Bool, _ room: borrowing DiskRoom, _ core: borrowing ReplicaCore) -> (
+    mutating func popDueRound(extendedFrom: Instant?, _ room: borrowing DiskRoom, _ core: borrowing ReplicaCore) -> (
         round: ConfirmedRound, isApplied: Bool
     )? {
         guard let round = confirmed.first else { return nil }
-        let isApplied = round.index <= core.keyspace.appliedIndex || core.limits.sabotage == .readPassesLongEntry && awaitsLongEntry
-        let isLate = round.expiry <= core.now && !awaitsLongEntry
+        let isApplied = round.index <= core.keyspace.appliedIndex || core.limits.sabotage == .readPassesLongEntry && extendedFrom != nil
+        let isLate = round.expiry <= core.now && !round.isExtended(from: extendedFrom)
         guard isApplied || isLate || core.lagsByHungDisk || room.isDiskFull(core) && round.index > core.raft.lastIndex else { return nil }
         return (confirmed.removeFirst(), isApplied)
     }
 
-    mutating func extendExpiries(_ core: borrowing ReplicaCore) {
-        for place in confirmed.indices { confirmed[place].expiry = core.now + core.limits.leaderWait }
+    mutating func extendExpiries(from instant: Instant?, _ core: borrowing ReplicaCore) {
+        for place in confirmed.indices where confirmed[place].isExtended(from: instant) {
+            confirmed[place].expiry = core.now + core.limits.leaderWait
+        }
     }
 
     /// Leases whose keep-alive waits only for entries to be applied. A long entry must not make them expire.

@@ -135,7 +135,7 @@ extension Replica {
     }
 
     mutating func answerConfirmedReads(into effects: inout ReplicaEffects) {
-        while let (round, isApplied) = reads.popDueRound(awaitsLongEntry: applier.longEntry != nil, room, core) {
+        while let (round, isApplied) = reads.popDueRound(extendedFrom: applier.extendsWaitsFrom(core), room, core) {
             for waiting in round.requests {
                 if !isApplied {
                     core.answer(waiting.request.id, size: waiting.request.size, .failed(.behind), into: &effects)

@@ -43,7 +43,7 @@ extension ClusterCheck {
         guard hasPassed, now >= activity.lastLedAt + limits.leaderless else { return nil }
         if own.wasRetired { return isAutomatic ? Self.removal(from: cluster) : nil }
         let hasLeader = fellows.contains(where: \.isLed)
-        if let rival = rivalsOfOwner.first(where: \.isLed), !hasLeader {
+        if let rival = rivalsOfOwner.first(where: { $0.isLed && !isBystander($0) }), !hasLeader {
             return "no leader is known: this member has data of cluster \(cluster), but \(rival.name) serves cluster \(rival.cluster). To "
                 + "join that cluster, \(emptying)"
         }
@@ -77,8 +77,22 @@ extension ClusterCheck {
         }
     }
 
+    /// The voters that have not answered, and at whose addresses other members have. They may well be running.
+    private var misdirections: [String] {
+        let found = fellows.map(\.hello.from)
+        return own.voters.filter { $0.id != own.id && !found.contains($0.id) }.compactMap { voter in
+            let answers = roster.answers.filter { $0.name == voter.name }
+            let isWrong = answers.allSatisfy { $0.hello.name != voter.name && $0.hello.from != voter.id }
+            return isWrong ? answers.first.map { "'\($0.hello.name.abridged)' answers at the address of \(voter.name)" } : nil
+        }
+    }
+
     /// Starting the missing members comes first, because it loses nothing.
     private func missingQuorum(hasLeader: Bool) -> String? {
+        let misdirections = misdirections
+        if !misdirections.isEmpty, !hasLeader || isAutomatic {
+            return "no leader is known: \(misdirections.joined(separator: ", and ")). Check DNS and the members' addresses"
+        }
         let missing = own.voters.filter { $0.id != own.id }.sorted { $0.name < $1.name }.compactMap { voter -> String? in
             if let fellow = fellows.first(where: { $0.hello.from == voter.id }) {
                 if dispute(with: fellow) != nil { return "\(voter.name) has committed different entries" }
@@ -136,7 +150,9 @@ extension ClusterCheck {
     }
 
     mutating func noteRivals() {
-        let found = strangers.map { "\($0.name) \($0.isHeld ? "is held with data of" : "belongs to") cluster \($0.cluster)" }
+        let found = strangers.filter { !isBystander($0) }.map {
+            "\($0.name) \($0.isHeld ? "is held with data of" : "belongs to") cluster \($0.cluster)"
+        }
         guard hasPassed, !found.isEmpty, limits.sabotage != .rivalNotReported else {
             rivals = nil
             return

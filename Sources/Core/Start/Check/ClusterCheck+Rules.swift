@@ -112,7 +112,9 @@ extension ClusterCheck {
         var found: [Fork] = []
         for rival in rivalsOfOwner where limits.sabotage != .successorIgnored {
             guard let lineage = rival.record?.lineage else { continue }
-            let isAtVoter = own.voters.contains { $0.name == rival.name }
+            // A stale name may lead anywhere. A cluster that has taken this one's place lists the address as its own.
+            let isStray = isBystander(rival) && rival.hello.address != rival.endpoint.endpointAddress
+            let isAtVoter = !isStray && own.voters.contains { $0.name == rival.name }
             guard let forkMs = lineage.forkMs(from: cluster) ?? (isAtVoter ? lineage.beganMs : nil) else { continue }
             let hasTakenVoter = isAtVoter && rival.isExpected && lineage.forkMs(from: cluster) != nil
             found.append(

@@ -84,6 +84,12 @@ struct ClusterCheck: Sendable {
     var strangers: [PeerAnswer] { roster.answers.filter { $0.cluster != 0 && $0.cluster != cluster } }
     var rivalsOfOwner: [PeerAnswer] { strangers.filter { !isAutomatic || $0.hello.features.owner == owner } }
 
+    /// A member of an unrelated cluster that answers in the place of another name. It shows only that an address has changed hands.
+    func isBystander(_ stranger: PeerAnswer) -> Bool {
+        let isRelated = stranger.record?.lineage.forkMs(from: cluster) != nil || record.lineage.forkMs(from: stranger.cluster) != nil
+        return stranger.hello.name != stranger.name && !isRelated
+    }
+
     /// Takes the running node's summary, which does not know the times of its disk.
     mutating func follow(_ next: DataSummary) {
         let last = own.copy

@@ -200,6 +200,13 @@ extension Channel {
         }
     }
 
+    /// The wrong server has answered. Closes the connection; the next attempt resolves the name again, and tries this address last.
+    public func abandonServer() {
+        guard let current else { return }
+        silentAddress = current.tcp.peerAddress
+        current.close(.closed("another server answers at \(authority)"))
+    }
+
     private func connected(_ result: Result<TCPConnection, NetworkError>) {
         attempt = nil
         switch result {

@@ -33,6 +33,7 @@ extension Wire.Codec {
         request.pointee.lost_through = body.lostThrough.index.rawValue
         request.pointee.lost_term = body.lostThrough.term.rawValue
         request.pointee.stalled = body.isStalled ? 1 : 0
+        request.pointee.asks_for_probe = body.asksForProbe ? 1 : 0
         if let leases = body.silentLeases {
             let list = arena.make(swiftwater__v1__silent_leases__init)
             (list.pointee.n_ids, list.pointee.ids) = build(leases.map(\.id))
@@ -62,6 +63,7 @@ extension Wire.Codec {
             }
             body.lostThrough = LogPosition(index: Index(request.lost_through), term: Term(request.lost_term))
             body.isStalled = request.stalled != 0
+            body.asksForProbe = request.asks_for_probe != 0
             if let list = request.silent_leases?.pointee {
                 guard list.n_ids == list.n_silences_ms, list.n_ids <= SilentLease.most else { throw .malformed("SilentLeases") }
                 body.silentLeases = (0..<list.n_ids).map { SilentLease(id: list.ids[$0], silence: .milliseconds(list.silences_ms[$0])) }
@@ -109,6 +111,12 @@ extension Wire.Codec {
             (response.pointee.sync_us, response.pointee.delay_us) = (speed.sync.nanoseconds / 1_000, speed.delay.nanoseconds / 1_000)
             response.pointee.yielded = speed.hasYielded ? 1 : 0
         }
+        if let reading = body.clocks {
+            let clocks = arena.make(swiftwater__v1__clock_reading__init)
+            clocks.pointee.wall_ms = reading.wallMs
+            clocks.pointee.log_ms = reading.logMs
+            response.pointee.clocks = clocks
+        }
         return pack(response)
     }
 
@@ -125,14 +133,14 @@ extension Wire.Codec {
             let speed = Speed(
                 sync: .microseconds(response.sync_us), delay: .microseconds(response.delay_us), hasYielded: response.yielded != 0)
             let backpressure = Backpressure(bytesPerSecond: response.write_pace, sparesRecentHistory: response.spares_recent_history != 0)
-            return response.header.message(
-                .appendEntriesReply(
-                    AppendEntriesReply(
-                        result: result, lastLogIndex: Index(response.last_log_index), round: response.round,
-                        silence: .milliseconds(response.silence_ms), isDiskFull: response.disk_full != 0,
-                        cannotCall: response.cannot_call != 0, diskRoom: response.disk_room == 0 ? nil : Int(clamping: response.disk_room),
-                        isReplaying: response.replaying != 0, isShortOfMemory: response.short_of_memory != 0,
-                        speed: isMeasured ? speed : nil, backpressure: response.write_pace > 0 ? backpressure : nil)))
+            var reply = AppendEntriesReply(
+                result: result, lastLogIndex: Index(response.last_log_index), round: response.round,
+                silence: .milliseconds(response.silence_ms), isDiskFull: response.disk_full != 0,
+                cannotCall: response.cannot_call != 0, diskRoom: response.disk_room == 0 ? nil : Int(clamping: response.disk_room),
+                isReplaying: response.replaying != 0, isShortOfMemory: response.short_of_memory != 0,
+                speed: isMeasured ? speed : nil, backpressure: response.write_pace > 0 ? backpressure : nil)
+            reply.clocks = response.clocks.map { ClockReading(wallMs: $0.pointee.wall_ms, logMs: $0.pointee.log_ms) }
+            return response.header.message(.appendEntriesReply(reply))
         }
     }
 }

@@ -18,6 +18,13 @@ extension Wire.Codec {
         return pack(request, followedBy: packed, field: Self.elementsField, packed: \.self)
     }
 
+    /// A request without writes, which every release answers at once.
+    public func encodeProbe(_ header: Header, paddingBytes: Int) -> Bytes {
+        let request = make(swiftwater__v1__propose_request__init, header)
+        request.pointee.padding = arena.copy(String(repeating: " ", count: paddingBytes))
+        return pack(request)
+    }
+
     private func encode(_ write: Forward, _ traceparent: String?) -> Bytes {
         let proposal = write.proposal
         let message = arena.make(swiftwater__v1__proposal__init)

@@ -15,7 +15,10 @@ extension Wire.Codec {
         case .appendEntriesReply(let body): return encode(body, header)
         case .readIndex(let body): return encode(body, header)
         case .readIndexReply(let body): return encode(body, header)
-        case .timeoutNow: return pack(make(swiftwater__v1__timeout_now_request__init, header))
+        case .timeoutNow(let isChosen):
+            let request = make(swiftwater__v1__timeout_now_request__init, header)
+            request.pointee.chosen = isChosen ? 1 : 0
+            return pack(request)
         }
     }
 
@@ -30,7 +33,7 @@ extension Wire.Codec {
 
     public func decodeTimeoutNow(_ span: RawSpan) throws(Wire.DecodeFailure) -> Message {
         try unpack(swiftwater__v1__timeout_now_request__unpack, "TimeoutNowRequest", span) {
-            $0.header.message(.timeoutNow)
+            $0.header.message(.timeoutNow(isChosen: $0.chosen != 0))
         }
     }
 

@@ -15,6 +15,18 @@ enum Letter {
     /// A piece of a snapshot, and the answer to it: the number of the transfer is the call's.
     case piece(SnapshotChunk)
     case pieceAnswer(SnapshotReply)
+
+    /// The bytes of its entries, writes or snapshot.
+    var payloadBytes: Int {
+        switch self {
+        case .message(let message):
+            guard case .appendEntries(let append) = message.body else { return 0 }
+            return append.entries.reduce(0) { $0 + $1.packed.count }
+        case .forward(_, let writes): return writes.reduce(0) { $0 + $1.proposal.data.count }
+        case .piece(let chunk): return chunk.data.count
+        case .hello, .greeting, .forwarded, .pieceAnswer: return 0
+        }
+    }
 }
 
 /// A letter and its way.
@@ -42,6 +54,8 @@ struct Connection {
         var arrived: UInt64 = 0
         /// Of an epoch that ended, the letters before this place still arrive.
         var cut: UInt64 = 0
+        /// A large letter was lost, and nothing gets past it.
+        var isStalled = false
     }
 
     /// The machine that makes it, and the one that answered last; 0 before any has.
@@ -74,6 +88,10 @@ struct Wire {
     var dice: SplitMix64
     /// When the last letter of the stream arrives: none after it comes earlier.
     var lastArrival: UInt64 = 0
+    /// The distance between the two sites, in nanoseconds.
+    var latency: UInt64 = 0
+    /// Faults that lose letters with more than so many bytes.
+    var sizeLimits: [Int] = []
     /// Faults that cut it, and those of them that hold back instead.
     var cuts = 0
     var holds = 0

@@ -30,8 +30,19 @@ extension Fleet {
             }
             // Nothing says so: only the silence tells.
             guard !other.isPaused, !isCut(member, other) else { return reply(.failure(Self.unanswered), after: .milliseconds(500)) }
-            serve(other) { reply($0, after: .zero) }
+            let distance =
+                wires[wire(from: member.number, to: other.number)].latency + wires[wire(from: other.number, to: member.number)].latency
+            serve(other) { reply($0, after: Interval(nanoseconds: distance)) }
         }
+    }
+
+    /// A probe is larger than any limit. The kernel of a paused process accepts its connection too.
+    func probe(_ id: MemberID, at endpoint: String, from member: Machine) {
+        var isStalled = false
+        if let other = listener(at: endpoint, from: member), !isCut(member, other) {
+            isStalled = other.isPaused || !wires[wire(from: member.number, to: other.number)].sizeLimits.isEmpty
+        }
+        later(isStalled ? .seconds(2) : transit, on: member) { self.hear(.probed(id, isStalled: isStalled), member) }
     }
 
     /// The one handler of greetings, on whichever connection they come.
@@ -89,7 +100,7 @@ extension Fleet {
             other.input.newcomers.append(
                 Newcomer(
                     id: RequestID(other.calls.add(waiter)), deadline: deadline, name: request.name, address: request.address,
-                    isLearner: request.isLearner))
+                    isLearner: request.isLearner, isOwnRequest: true))
             wake(other)
         } then: {
             self.hear(.enrolled($0), member)

@@ -20,11 +20,17 @@ extension Fleet {
     /// Who would answer there, if no link were cut. Of two machines with one address, the later has taken the other's place.
     func listener(at endpoint: String, from caller: Machine) -> Machine? {
         if let path = ReturnPath(address: endpoint) { return callers(of: caller).first { $0.process?.node.identity.member == path.peer } }
+        if let host = staleHost(of: endpoint) { return host.isUp ? host : nil }
         let other = members.last { other in
             other.isUp && other.peerSecret == caller.peerSecret && now >= other.resolvesAt
                 && (other.listing.endpoint == endpoint || other.address == endpoint)
         }
         return caller.oneWay == .dialsNobody || other?.oneWay == .acceptsNobody ? nil : other
+    }
+
+    /// The machine that a stale name leads to.
+    private func staleHost(of endpoint: String) -> Machine? {
+        members.last { !$0.staleHosts.isEmpty && $0.address == endpoint }?.staleHosts.last.map { members[$0 - 1] }
     }
 
     /// The machines that offer this one a return path, on a connection of their own.
@@ -83,11 +89,21 @@ extension Fleet {
             epoch: connections[connection].epoch,
             place: connections[connection][isForth: isForth].last, isForth: isForth, isStray: false)
         let wire = wire(of: posted)
+        if !wires[wire].sizeLimits.isEmpty, stalls(posted, on: wire) { return trace(letter, on: connection, isForth, "stalled") }
         if wires[wire].cuts > 0 {
             hold(posted, on: wire)
             return trace(letter, on: connection, isForth, "nobody hears it")
         }
         dispatch(posted, on: wire)
+    }
+
+    /// TCP resends a lost packet until the keepalive gives up, and all that follows waits behind it.
+    private func stalls(_ posted: Posted, on wire: Int) -> Bool {
+        if connections[posted.connection][isForth: posted.isForth].isStalled { return true }
+        guard wires[wire].sizeLimits.contains(where: { posted.letter.payloadBytes > $0 }) else { return false }
+        connections[posted.connection][isForth: posted.isForth].isStalled = true
+        silence(posted.connection, for: Interval.keepalive.nanoseconds + networkDice.next(below: Interval.keepalive.nanoseconds / 2))
+        return true
     }
 
     /// A cut link holds back what is sent, or loses it. Raft must bear that a message is lost and later ones are not; a
@@ -101,7 +117,7 @@ extension Fleet {
     private func wire(of posted: Posted) -> Int { wire(from: posted.from, to: posted.to) }
 
     func dispatch(_ posted: Posted, on wire: Int) {
-        var delay = 150_000 + wires[wire].dice.next(below: 400_000)
+        var delay = 150_000 + wires[wire].latency + wires[wire].dice.next(below: 400_000)
         if wires[wire].isTroubled {
             var posted = posted
             if trouble(&posted, on: wire, &delay) {
@@ -211,7 +227,9 @@ extension Fleet {
 
     /// A connection ends: letters on their way arrive up to some point, none after it. The one who made it hears of it
     /// and gives up on what it was asked to write; then it is tried again.
-    func breakConnection(_ number: Int) {
+    func breakConnection(_ number: Int) { breakConnection(number, pause: .zero) }
+
+    func breakConnection(_ number: Int, pause: Interval) {
         guard connections[number].isUp else { return }
         let from = members[connections[number].from - 1]
         let to = members[connections[number].to - 1]
@@ -238,7 +256,7 @@ extension Fleet {
             wake(to)
         }
         connections[number].retries = 0
-        queue.add(.reconnect, at: now + 2_000_000 + networkDice.next(below: 50_000_000), number: number)
+        queue.add(.reconnect, at: now + pause.nanoseconds + 2_000_000 + networkDice.next(below: 50_000_000), number: number)
     }
 
     private func cutPoint(_ way: Connection.Way, _ isHeard: Bool) -> UInt64 {
@@ -251,7 +269,9 @@ extension Fleet {
         let connection = connections[number]
         guard !connection.isUp, connection.isWanted else { return }
         let caller = members[connection.from - 1]
-        if let other = listener(at: connection.endpoint, from: caller), other !== caller, !other.isPaused, !isCut(caller, other) {
+        let other = listener(at: connection.endpoint, from: caller)
+        let isOwnAddress = other === caller && staleHost(of: connection.endpoint) == nil
+        if let other, !isOwnAddress, !other.isPaused, !isCut(caller, other) {
             connections[number].to = other.number
             connections[number].isUp = true
             connections[number].epoch += 1

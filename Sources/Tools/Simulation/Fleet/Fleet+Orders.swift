@@ -26,6 +26,8 @@ extension Fleet {
             let number = way(member, id)
             connections[number].isWanted = false
             breakConnection(number)
+        case .redial(let id): breakConnection(way(member, id), pause: .milliseconds(networkDice.next(below: 500)))
+        case .probe(let id, let endpoint): probe(id, at: endpoint, from: member)
         case .greet(let id, let hello): post(.hello(hello), on: way(member, id), isForth: true)
         case .forward(let call, let id, let writes):
             let way = way(member, id)

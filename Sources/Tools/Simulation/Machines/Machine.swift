@@ -83,6 +83,8 @@ final class Machine {
     var peerSecret = 0
     /// Until then, the others cannot resolve its name.
     var resolvesAt: UInt64 = 0
+    /// Its name leads to the last of these machines instead: one for each fault that has moved its address.
+    var staleHosts: [Int] = []
     /// Connections that the other side makes still work both ways.
     var oneWay: OneWay?
     /// Its peers hear nothing of its `StartRecord`, as from an earlier version.

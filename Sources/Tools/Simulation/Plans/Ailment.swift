@@ -12,6 +12,12 @@ enum Ailment: CaseIterable {
     case allDisksSlow
     /// The leader changes more often than leases end.
     case restlessLeaders
+    /// Large messages to the leader are lost, and only one follower has any to send.
+    case lossyLeader
+    /// Large messages from one follower are lost. Leadership must stay.
+    case lossyFollower
+    /// One long entry follows another, and a follower applies them too slowly.
+    case laggingFollower
 
     static let duration = Interval.seconds(18)
     static let onset: UInt64 = 2_000_000_000

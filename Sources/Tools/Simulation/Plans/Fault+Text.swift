@@ -15,6 +15,9 @@ extension Fault: CustomStringConvertible {
         case .flap(let link, let period, let time): "\(link) flaps every \(period.shown), both ways, for \(time.shown)"
         case .breakConnection(let link): "the connection \(link) breaks"
         case .flipBit(let link): "a bit flips on \(link)"
+        case .losesLarge(let link, let bytes, let time): "\(link) loses messages of more than \(bytes) bytes for \(time.shown)"
+        case .moveAddresses(let movers, let restarts, let time):
+            "\(movers) \(restarts ? "restart with" : "get") each other's addresses, and their names are stale for \(time.shown)"
         case .breakClients(let member): "the clients of n\(member) lose their connections"
         case .foreignEntry(let member): "n\(member) is sent an entry of a later version"
         case .crash(let member, let effects, let power, let down):
@@ -36,6 +39,7 @@ extension Fault: CustomStringConvertible {
         case .removeServer(let member, let stopped):
             "\(member.map { "n\($0)" } ?? "the leader") is to be removed\(stopped ? ", and stopped" : "")"
         case .setVoting(let member, let votes): "n\(member) is to be a \(votes ? "voter" : "learner")"
+        case .setPriority(let member, let priority): "n\(member) is to have priority \(priority)"
         case .replace(let member, let other): "n\(member) loses its disk, n\(other) is to take its place"
         case .strikeChange(let blow): "the next leader that changes the configuration \(blow.words)"
         case .transfer(let member, let blow):

@@ -27,6 +27,10 @@ public enum Fault: Sendable, Equatable {
     case foreignEntry(Int)
     /// One bit changes in the next message with a command.
     case flipBit(Link)
+    /// A message of more than so many bytes stalls its connection, as on a network with a wrong MTU.
+    case losesLarge(Link, above: Int, lasting: Interval)
+    /// Each of these members gets the address of the one before it, perhaps with a restart. Names resolve as before while it lasts.
+    case moveAddresses(MemberSet, restarts: Bool, lasting: Interval)
 
     // Processes
     /// The process is killed: after so many effects of its next turn, or at once. What was not synced stays with the
@@ -68,6 +72,8 @@ public enum Fault: Sendable, Equatable {
     case removeServer(Int?, stopped: Bool)
     /// A voter is made a learner, or a learner a voter.
     case setVoting(Int, Bool)
+    /// An operator gives a member a priority.
+    case setPriority(Int, UInt8)
     /// A member's machine gets an empty disk. An operator has it removed, and another added under its name and address.
     case replace(Int, by: Int)
     /// The next leader that appends a configuration is struck in that very moment.
@@ -141,12 +147,13 @@ public enum Fault: Sendable, Equatable {
         case crash, powerLoss, pause, drift, leap, setWallClock
         case syncFails, writeFails, full, slow, hang, wipe, putBack, damage, decay
         case addServer, removeServer, setVoting, replace, strikeChange, transfer, snapshot, fallBehind, rot
-        case flipBit
+        case flipBit, losesLarge, moveAddresses, setPriority
 
         var needsProcess: Bool {
             switch self {
             case .loss, .delay, .duplicate, .reorder, .partition, .oneWay, .isolate, .flap, .breakConnection, .flipBit: false
-            case .addServer, .removeServer, .setVoting, .strikeChange, .transfer, .decay: false
+            case .losesLarge, .moveAddresses: false
+            case .addServer, .removeServer, .setVoting, .setPriority, .strikeChange, .transfer, .decay: false
             default: true
             }
         }
@@ -154,11 +161,11 @@ public enum Fault: Sendable, Equatable {
         public var group: FaultGroups {
             switch self {
             case .loss, .delay, .duplicate, .reorder, .partition, .oneWay, .isolate, .flap, .breakConnection, .breakClients, .foreignEntry,
-                .flipBit:
+                .flipBit, .losesLarge, .moveAddresses:
                 .network
             case .crash, .pause, .drift, .leap, .setWallClock: .process
             case .powerLoss, .syncFails, .writeFails, .full, .slow, .hang, .wipe, .putBack, .damage, .decay: .disk
-            case .addServer, .removeServer, .setVoting, .replace, .strikeChange, .transfer, .snapshot, .fallBehind, .rot:
+            case .addServer, .removeServer, .setVoting, .setPriority, .replace, .strikeChange, .transfer, .snapshot, .fallBehind, .rot:
                 .membership
             }
         }
@@ -195,6 +202,8 @@ public enum Fault: Sendable, Equatable {
         case .flap(let link, _, let time): (.flap, link.ends, time)
         case .breakConnection(let link): (.breakConnection, link.ends, nil)
         case .flipBit(let link): (.flipBit, link.ends, nil)
+        case .losesLarge(let link, _, let time): (.losesLarge, link.ends, time)
+        case .moveAddresses(let movers, _, let time): (.moveAddresses, movers.members, time)
         case .breakClients(let member): (.breakClients, [member], nil)
         case .foreignEntry(let member): (.foreignEntry, [member], nil)
         case .crash(let member, _, let power, _): (power == nil ? .crash : .powerLoss, [member], nil)
@@ -214,6 +223,7 @@ public enum Fault: Sendable, Equatable {
         case .addServer: (.addServer, [], nil)
         case .removeServer(let member, _): (.removeServer, member.map { [$0] } ?? [], nil)
         case .setVoting(let member, _): (.setVoting, [member], nil)
+        case .setPriority(let member, _): (.setPriority, [member], nil)
         case .replace(let member, _): (.replace, [member], nil)
         case .strikeChange: (.strikeChange, [], nil)
         case .transfer(let member, _): (.transfer, member.map { [$0] } ?? [], nil)

@@ -28,6 +28,7 @@ struct FaultDraw {
         switch fault {
         case .delay(let link, let most, let lasting): return links(beside: link).map { .delay($0, upTo: most, lasting: lasting) }
         case .oneWay(let link, let held, let lasting): return links(beside: link).map { .oneWay($0, held: held, lasting: lasting) }
+        case .losesLarge(let link, let most, let lasting): return links(beside: link).map { .losesLarge($0, above: most, lasting: lasting) }
         case .breakConnection(let link): return links(beside: link).map(Fault.breakConnection)
         default: return []
         }
@@ -49,6 +50,12 @@ struct FaultDraw {
         case .isolate: return .isolate(target, held: dice.oneIn(2), lasting: span())
         case .flap: return .flap(link, period: dice.milliseconds(20...400), lasting: span())
         case .flipBit: return .flipBit(link)
+        case .losesLarge:
+            // Some last until the connection has timed out, and its successor has been probed.
+            return .losesLarge(link, above: dice.number(30...300), lasting: dice.oneIn(4) ? dice.milliseconds(6_000...14_000) : span())
+        case .moveAddresses:
+            let further = dice.oneIn(2) ? others : others.filter { _ in dice.oneIn(3) }
+            return .moveAddresses(MemberSet([target, other] + further), restarts: dice.oneIn(2), lasting: span())
         case .foreignEntry: return .foreignEntry(target)
         default: return .breakConnection(link)
         }
@@ -86,6 +93,7 @@ struct FaultDraw {
         case .addServer: return newcomer.map { .addServer($0, learner: dice.oneIn(4)) }
         case .removeServer: return others.isEmpty ? nil : .removeServer(dice.oneIn(4) ? nil : target, stopped: dice.oneIn(2))
         case .setVoting: return .setVoting(target, dice.oneIn(2))
+        case .setPriority: return .setPriority(target, dice.pick([0, 1, 1, 2]))
         case .replace: return newcomer.map { .replace(target, by: $0) }
         case .strikeChange: return .strikeChange(blow())
         case .transfer: return .transfer(to: dice.oneIn(4) ? nil : target, dice.oneIn(2) ? blow() : nil)

@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Node
 import Replica
 import Storage
 
@@ -33,6 +34,7 @@ extension Plan {
             }
             at = at + dice.milliseconds(mix.meanPauseMs / 8...mix.meanPauseMs * 15 / 8)
         }
+        if faults.contains(where: { $0.fault.kind == .setPriority }) { allowForPriorities() }
     }
 
     /// Bits that flip between members, and disks that fall seconds behind before their machines lose power.
@@ -71,6 +73,30 @@ extension Plan {
         replicaLimits.longestWritePause = .milliseconds(100)
     }
 
+    /// Short waits and a longer calm, so that the preferred member leads before the run ends.
+    mutating func allowForPriorities() {
+        calm = max(calm, .seconds(12))
+        parameters.priorityInterval = .seconds(1)
+        parameters.longestProbation = .seconds(2)
+        parameters.chosenTenure = .milliseconds(1_500)
+        parameters.yieldPause = .seconds(3)
+    }
+
+    /// The machines are at several sites for good, with round trips of up to 150 ms between them.
+    mutating func addSites() {
+        hasSites = true
+        calm = max(calm, .seconds(12))
+        // The product's default.
+        parameters.electionTimeout = Parameters().electionTimeout
+        // What one round trip carries must be enough for the clients' rate, and for a snapshot within `liveness`.
+        parameters.maxBatchBytes = 16 << 10
+        parameters.maxInflightBytes = 64 << 10
+        parameters.maxUncommittedBytes = 64 << 10
+        parameters.maxWaitingReads = 64
+        nodeLimits.pieceBytes = 32 << 10
+        replicaLimits.snapshotBacklogBytes = 64 << 10
+    }
+
     /// Every disk is slow for good, also in the calm.
     mutating func slowAllDisks(to sync: Interval) {
         syncsTake = sync
@@ -92,7 +118,7 @@ extension Fault.Kind {
         switch self {
         case .wipe: 1
         case .damage, .decay, .rot, .putBack, .foreignEntry: 3
-        case .setWallClock, .syncFails, .writeFails, .setVoting: 6
+        case .setWallClock, .syncFails, .writeFails, .setVoting, .setPriority, .losesLarge, .moveAddresses: 6
         case .replace, .drift, .leap, .full, .slow, .hang: 10
         case .loss, .delay, .duplicate, .reorder, .oneWay, .isolate, .flap, .breakClients, .flipBit, .pause: 12
         case .transfer, .snapshot, .powerLoss: 16

@@ -12,7 +12,7 @@ public enum RunKind: String, Sendable, CaseIterable {
     /// Independent of all else that the seed draws.
     init(seed: UInt64) {
         var dice = SplitMix64(seed: Stream.swarm.seed(of: seed))
-        self = dice.pick(weighted: [(.storm, 80), (.installation, 12), (.ailment, 4), (.laws, 4)])
+        self = dice.pick(weighted: [(.storm, 78), (.installation, 12), (.ailment, 6), (.laws, 4)])
     }
 }
 
@@ -73,7 +73,7 @@ extension Plan {
         }
         if dice.oneIn(8) { parameters.maxUnappliedBytes = 1 << 10 }
         if dice.oneIn(4) { slowLongEntries = 1 }
-        if dice.oneIn(8) { mixTimeouts() }
+        if dice.oneIn(8) { mixTimeouts() } else if dice.oneIn(6) { addSites() }
         if dice.oneIn(16) { slowAllDisks(to: dice.milliseconds(50...250)) }
         hasArchive = dice.oneIn(8)
         copiesOnWrite = dice.oneIn(3) || aims.contains(.diskFull)
@@ -97,6 +97,9 @@ extension Plan {
         if dice.oneIn(8) { add(.drawn(.addServer, aim: nil, seed: dice.next()), at: start) }
         if dice.oneIn(8) { add(.drawn(.fallBehind, aim: .follower, seed: dice.next()), at: start) }
         beginsFull = dice.oneIn(2) && quotas != nil
+        guard dice.oneIn(hasSites ? 2 : 8) else { return }
+        for _ in 0..<dice.number(1...3) { add(.drawn(.setPriority, aim: nil, seed: dice.next()), at: start) }
+        allowForPriorities()
     }
 
     /// The lower of the election timeouts that are mixed.

@@ -39,6 +39,8 @@ public struct Plan: Sendable {
     public var syncsTake: Interval?
     /// Whether each start gives a member another election timeout, as where an operator changes it on one after the other.
     public var mixesTimeouts = false
+    /// Whether the links have unequal delays, also in the calm.
+    var hasSites = false
     /// Whether somebody's election within another's lease is reported, before a stale read tells of it.
     public var checksLeases = true
 
@@ -135,7 +137,7 @@ public struct PlannedFault: Sendable, Equatable, CustomStringConvertible {
 /// The generators of a run: one for each part of the world, so that what one part draws changes nothing in another.
 enum Stream: UInt64 {
     case limits = 1
-    case faults, network, clients, members, disks, clocks, life, installation, archive, watchers, locks, swarm
+    case faults, network, clients, members, disks, clocks, life, installation, archive, watchers, locks, swarm, sites
 
     func seed(of run: UInt64, _ number: Int = 0) -> UInt64 {
         var mixer = SplitMix64(seed: run &* 0x9e6c_63d0_676a_9a99 ^ rawValue << 56 ^ UInt64(number) << 32)

@@ -28,6 +28,9 @@ extension Sabotage {
         case .absenceMeansRemoval: scenario.lostAddition()
         case .olderSnapshotInstalled: scenario.overtakenSnapshots()
         case .logNotKept, .snapshotOutrun: scenario.slowNewcomer()
+        case .wrongMemberKept: scenario.add(1_500, .moveAddresses(MemberSet([1, 2, 3]), restarts: true, lasting: .seconds(2)))
+        case .equalPriorityLeads: for member in 1...2 { scenario.add(1_000, .setPriority(member, 1)) }
+        case .demotionUndone: scenario.restartAfterDemotion()
         case .unknownEntryTaken:
             for at in stride(from: 1_000, to: scenario.end / 1_000 * 1_000, by: 1_000) {
                 scenario.add(at, .foreignEntry(scenario.member()))
@@ -190,6 +193,14 @@ private struct Scenario {
         add(at, .strikeChange(.lose(afterEffects: 1 + draw(below: 3))))
         add(at, .strikeChange(.pause(.milliseconds(1))))
         add(at, .addServer(4, learner: false))
+    }
+
+    /// A member that has joined is demoted. It restarts before it has stored that commit, and then hears no leader.
+    mutating func restartAfterDemotion() {
+        add(1_000, .addServer(4, learner: false))
+        add(3_000, .setVoting(4, false))
+        add(3_010, killing: 4, for: 50)
+        for member in 1...3 { add(3_010, .loss(Link(from: member, to: 4), percent: 100, lasting: .seconds(3))) }
     }
 
     /// A leader that is cut off adds a newcomer. The next leader adds it again, and sends it a snapshot from before that.

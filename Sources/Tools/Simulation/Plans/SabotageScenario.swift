@@ -94,6 +94,7 @@ extension Plan {
         if sabotage.isOfInstallation {
             installations = sabotage.isOfStart ? [.mishandled] : [.installed, .automatic]
         }
+        if sabotage == .equalPriorityLeads { allowForPriorities() }
         if sabotage == .ownSilence { mixTimeouts() }
         if let conditions = sabotage.conditions { addTrial(conditions) }
     }
@@ -132,6 +133,7 @@ extension Sabotage {
         case .singleNotDurable: 1
         case _ where isOfInstallation: 1
         case .learnerRefusesVotes, .campaignsDoNotWait, .changeWithoutQuorum, .changeWithoutTrial, .absenceMeansRemoval: 3
+        case .wrongMemberKept, .equalPriorityLeads, .demotionUndone: 3
         default: isOfScheduler || conditions != nil ? 3 : 5
         }
     }
@@ -155,6 +157,8 @@ extension Sabotage {
         case .leaderAwaitsOwnDisk, .slowLeaderStays: .slowLeader
         case .slowFollowerStarved: .slowFollower
         case .grownProbeUnanswered: .hungLeader
+        case .lossyLinkIgnored: .lossyLeader
+        case .longEntriesExcused: .laggingFollower
         case .renewalKeepsCheckpoint, .checkpointIgnored: .restlessLeaders
         default: nil
         }
@@ -196,7 +200,7 @@ extension Sabotage {
             .removedLeaderStays, .configurationNotRolledBack, .snapshotDropsLog, .olderSnapshotInstalled, .gapAfterRestart,
             .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .answersNotInSnapshot, .historyNotInSnapshot,
             .staleConfigurationInSnapshot, .wipedDiskRejoins, .changeWithoutTrial, .absenceMeansRemoval, .longEntryUndoesSnapshot,
-            .learnerRunsAhead:
+            .learnerRunsAhead, .equalPriorityLeads, .demotionUndone:
             true
         default: false
         }
@@ -206,6 +210,7 @@ extension Sabotage {
     fileprivate var storm: Interval {
         switch self {
         case .staleLeaderUnanswered, .absenceMeansRemoval, .discardedTimeKept: .seconds(7)
+        case .wrongMemberKept, .equalPriorityLeads, .demotionUndone: .seconds(7)
         case .conversionByMajority, .longestCopyConverted: .seconds(2)
         case .downloadFromLaggard, .restoredCopyDropped, .restoredMemberRejoins, .recycledUnderCopy, .damagedCopyTrimmed: .seconds(2)
         case .campaignsDoNotWait, .forwardsNotSplit, .logNotKept, .unknownEntryTaken, .changeWithoutQuorum, .changeWithoutTrial:

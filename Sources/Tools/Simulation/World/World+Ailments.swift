@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Keyspace
 import Node
 import Replica
 
@@ -15,6 +16,10 @@ struct Patient {
 extension World {
     /// A healthy cluster needs up to 5 ms, and a slow disk at least 100.
     private static var longestOperation: UInt64 { 15_000_000 }
+    /// The most bytes that a lossy link carries in one message.
+    private static var largestMessage: Int { 400 }
+    /// How long a lagging follower needs for each long entry.
+    static var laggingLongEntry: Interval { .seconds(1) }
 
     /// Four times a second, from the onset to the calm.
     func follow(_ ailment: Ailment) {
@@ -38,11 +43,41 @@ extension World {
         case .restlessLeaders:
             if now > patient.electedAt + 1_200_000_000 { ask(leader, toHandOverTo: leader.number % members.count + 1) }
             demandEndOfSilentLeases()
+        case .lossyLeader:
+            writeLargeValue(through: members[sick.number % members.count])
+            if leader === sick, elapsed > .seconds(13) { report("lossy-link", sick, "still leads") }
+        case .lossyFollower:
+            writeLargeValue(through: sick)
+            if leader.last.term != patient.term { report("lossy-link", "leadership moved for nothing") }
+            if sick.process?.node.lossyLinks.isEmpty == true, elapsed > .seconds(10) { report("lossy-link", sick, "names no link") }
+        case .laggingFollower:
+            burden(sick, withLongEntryOf: leader)
+            if sick.process?.node.whyNotReady == nil, elapsed > .seconds(8) { report("readiness", sick, "is ready, and far behind") }
+        }
+    }
+
+    private func writeLargeValue(through member: Machine) {
+        let value = Bytes(utf8: String(repeating: "v", count: Self.largestMessage + 1))
+        let write = Command.single(.set(key: "p", value: .data(value))).encode()
+        ask(member, .write(write, session: 0, sequence: 0), for: .nobody, until: member.clock.instant(at: now) + .seconds(1))
+    }
+
+    /// A read may wait for one long entry, and for `leaderWait` before and after it.
+    private func burden(_ follower: Machine, withLongEntryOf leader: Machine) {
+        guard leader.last.featureLevel >= .quotas else { return ask(leader, .finalizeUpgrade, for: .nobody) }
+        let deletion = Command.single(.deleteRange(.prefix("b"), wantsBefore: false)).encode()
+        let write = Request.Body.write(deletion, session: 0, sequence: 0).allowing(LongEntry.allowance)
+        if !leader.hasLongEntry { ask(leader, write, for: .nobody) }
+        var isAnswered = false
+        ask(follower, .read(.single(.ping), .linearizable), for: .closure { _ in isAnswered = true })
+        later(Self.laggingLongEntry + plan.replicaLimits.leaderWait * 3) { [unowned self] in
+            if !isAnswered { report("latency", follower, "holds a read while one long entry follows another") }
         }
     }
 
     private func begin(_ ailment: Ailment, under leader: Machine) {
-        let sick = ailment == .slowFollower || ailment == .hungFollower ? members[leader.number % members.count] : leader
+        let isOfFollower = [.slowFollower, .hungFollower, .lossyFollower, .laggingFollower].contains(ailment)
+        let sick = isOfFollower ? members[leader.number % members.count] : leader
         (patient.member, patient.term) = (sick, leader.last.term)
         note(sick.number, turningPoint: true, "ailment: \(ailment)")
         let delay = Interval.milliseconds(100 + networkDice.next(below: 300))
@@ -51,7 +86,13 @@ extension World {
         case .hungLeader, .hungFollower: (sick.hangs, sick.hangsSince) = (1, now)
         case .starvedLeader: sick.processorDelay = delay / 8
         case .allDisksSlow: for member in members { member.syncDelay = delay / 2 }
-        case .restlessLeaders: break
+        case .lossyLeader, .lossyFollower:
+            for other in members where other !== sick {
+                let link = isOfFollower ? Link(from: sick.number, to: other.number) : Link(from: other.number, to: sick.number)
+                faults.append(.losesLarge(link, above: Self.largestMessage, lasting: plan.storm))
+                begin(fault: faults.count - 1)
+            }
+        case .restlessLeaders, .laggingFollower: break
         }
     }
 

@@ -35,6 +35,7 @@ extension World {
         var duration = member.dice.next(below: isCostly ? 300_000_000 : 10_000_000)
         let mayBeSlow = member.last.role != .leader && now + 5_000_000_000 < plan.storm.nanoseconds
         if mayBeSlow, member.dice.next(below: plan.slowLongEntries) == 0 { duration *= 12 }
+        if plan.ailment == .laggingFollower, member === patient.member, !isCalm { duration = Self.laggingLongEntry.nanoseconds }
         checkUnchanged(member)
         for freshness in [Freshness.local, .linearizable] where long.entry.kind == .command {
             ask(member, .read(.single(.range(RangeQuery(.prefix("b")))), freshness), for: .bulkReader)

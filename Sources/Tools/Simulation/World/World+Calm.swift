@@ -36,6 +36,21 @@ extension World {
         }
     }
 
+    /// In the end leadership has stopped moving, and no running voter has a higher priority than the leader.
+    private func demandSettledLeadership() {
+        guard let leader = members.first(where: \.isLeader) else { return report("leadership", "nobody leads at the end of the calm") }
+        if patient.electedAt > (plan.storm + plan.calm * 7 / 8).nanoseconds {
+            return report("leadership", leader, "was elected at the end of the calm")
+        }
+        // Where all disks are slow, a member may trail by more than the rule allows, or be found slower than another.
+        guard plan.syncsTake == nil else { return }
+        let configuration = oracle.inForce.configuration
+        for voter in configuration.members where voter.isVoter && members[Int(voter.id.rawValue) - 1].isUp {
+            guard voter.priority > configuration[leader.id]?.priority ?? 0 else { continue }
+            report("leadership", leader, "leads at the end of the calm, and n\(voter.id.rawValue) has a higher priority")
+        }
+    }
+
     /// In the end all members of the configuration that is in force have applied all that is committed, hold the same, and
     /// nobody owes an answer.
     func demandAgreement() {
@@ -51,6 +66,7 @@ extension World {
             return queue.add(.end, at: now + 500_000_000)
         }
         isOver = true
+        defer { demandSettledLeadership() }
         if errands.contains(where: { $0.isHandOver }) {
             return report("liveness", "leadership could not be handed over in the calm, asked again and again")
         }

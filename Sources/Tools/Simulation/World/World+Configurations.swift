@@ -88,6 +88,10 @@ extension World {
         if next.voters.without(last.voters).count + last.voters.without(next.voters).count > 1 || next.voters.count == 0 {
             report("membership", member, "makes voters \(next.voters) of \(last.voters) in one step")
         }
+        for learner in last.configuration.members where learner.standing == .learner {
+            guard next.futureVoters.contains(Int(learner.id.rawValue)), !isPromotionAsked(of: learner.name) else { continue }
+            report("membership", member, "promotes n\(learner.id.rawValue), although no operator has asked for that")
+        }
         // A new configuration commits its own entry, so its majority must be able to write.
         let hung = members.count { next.voters.contains($0.number) && $0.hangs > 0 && now > $0.hangsSince + 10_000_000_000 }
         if next.voters.count < last.voters.count, 2 * hung >= next.voters.count {

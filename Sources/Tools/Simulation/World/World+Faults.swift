@@ -85,6 +85,8 @@ extension World {
             }
         case .breakConnection(let link): connections(from: link.from, to: link.to).forEach(breakConnection)
         case .flipBit(let link): wires[wire(from: link.from, to: link.to)].flipsBit = true
+        case .losesLarge(let link, let most, _): limitSize(on: link, to: most, begins: begins)
+        case .moveAddresses(let movers, let restarts, _): moveAddresses(of: movers.members, restarts: restarts, begins: begins)
         case .breakClients(let member): breakClients(of: members[member - 1])
         case .foreignEntry(let member): sendForeignEntry(to: members[member - 1])
         default: preconditionFailure("no fault of the network")
@@ -113,7 +115,7 @@ extension World {
         cut(Link(from: link.to, to: link.from), begins, false, lasting)
     }
 
-    private func trouble<Value: Equatable>(
+    func trouble<Value: Equatable>(
         _ link: Link, _ begins: Bool, _ value: Value, _ list: WritableKeyPath<Wire, [Value]>
     ) {
         let wire = wire(from: link.from, to: link.to)

@@ -32,6 +32,7 @@ extension World {
         case .removeServer(let number, let stopped):
             begin(errand: [.remove(number)] + (stopped ? [.stop(number ?? 0)] : []))
         case .setVoting(let number, let votes): begin(errand: [.setVoting(number, votes)])
+        case .setPriority(let number, let priority): begin(errand: [.setPriority(number, priority)])
         case .replace(let number, let other): replace(members[number - 1], by: members[other - 1])
         case .strikeChange(let blow): armedBlows.append(blow)
         case .transfer(let target, let blow): handOver(to: target, blow)

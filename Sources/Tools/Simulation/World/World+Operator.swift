@@ -12,6 +12,7 @@ struct Errand {
         /// Nil: whoever leads when it is first asked for.
         case remove(Int?)
         case setVoting(Int, Bool)
+        case setPriority(Int, UInt8)
         case stop(Int)
         /// In the calm, to any other voter.
         case handOver
@@ -48,8 +49,8 @@ extension World {
         guard let step = errands[number].steps.first, errands[number].attempts < Errand.maxAttempts,
             !clients.haveStopped
         else { return }
-        // Removing or demoting the leader can force an election, which must have time to end before `demandLiveness`.
-        if isShrinking(step), now >= plan.storm.nanoseconds + plan.liveness.nanoseconds / 2 { return }
+        // These steps can move leadership, which must have time to settle before `demandLiveness`.
+        if mayMoveLeadership(step), now >= plan.storm.nanoseconds + plan.liveness.nanoseconds / 2 { return }
         queue.add(.errand, at: now + 150_000_000 + operatorDice.next(below: 600_000_000), number: number)
         switch step {
         case .start(let member, let learner): startNewcomer(members[member - 1], learner: learner)
@@ -57,7 +58,7 @@ extension World {
             // Removed, but another errand may be adding it again: then it is a voter once more, or will be.
             if mayLose(member) { stop(members[member - 1]) }
         case .handOver: handOverInCalm(errand: number)
-        case .add, .setVoting: ask(step, errand: number)
+        case .add, .setVoting, .setPriority: ask(step, errand: number)
         case .remove(let member):
             if member == nil, let leader = members.first(where: { $0.isUp && $0.last.role == .leader }) {
                 errands[number].steps = errands[number].steps.map { $0.resolved(leader.number) }
@@ -80,6 +81,7 @@ extension World {
         case .remove(nil): return false
         case .setVoting(let member, let votes):
             return standing(member).map { ($0 == .voter) == votes } ?? true
+        case .setPriority(let member, let priority): return configuration[MemberID(UInt64(member))]?.priority ?? priority == priority
         case .handOver: return oracle.inForce.voters.without(oracle.mayBeLost).count < 2
         }
     }
@@ -120,6 +122,19 @@ extension World {
         wake(asked)
     }
 
+    private func mayMoveLeadership(_ step: Errand.Step) -> Bool { if case .setPriority = step { true } else { isShrinking(step) } }
+
+    /// Whether an operator is waiting for this member to become a voter.
+    func isPromotionAsked(of name: String) -> Bool {
+        errands.contains { errand in
+            switch errand.change {
+            case .add(let member): errand.isAsked && member.name == name && member.isVoter
+            case .setVoting(let votes, name): errand.isAsked && votes
+            default: false
+            }
+        }
+    }
+
     private func isShrinking(_ step: Errand.Step) -> Bool {
         switch step {
         case .remove, .setVoting(_, false): true
@@ -137,6 +152,7 @@ extension World {
             guard let known = configuration[MemberID(UInt64(number))] else { return nil }
             return .remove(name: known.name)
         case .setVoting(let number, let votes): return .setVoting(votes, name: members[number - 1].name)
+        case .setPriority(let number, let priority): return .setPriority(priority, name: members[number - 1].name)
         case .start, .stop, .remove(nil), .handOver: return nil
         }
     }
@@ -247,6 +263,7 @@ extension Errand.Step: CustomStringConvertible {
         case .add(let member, let learner): "add n\(member) as a \(learner ? "learner" : "voter")"
         case .remove(let member): "remove \(member.map { "n\($0)" } ?? "the leader")"
         case .setVoting(let member, let votes): "make n\(member) a \(votes ? "voter" : "learner")"
+        case .setPriority(let member, let priority): "give n\(member) priority \(priority)"
         case .stop(let member): "stop n\(member)"
         case .handOver: "hand over"
         }

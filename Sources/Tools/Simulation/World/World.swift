@@ -76,6 +76,7 @@ final class World: Fleet {
         super.init(plan, seed: plan.seed, capacity: capacity, sink: sink)
         hasCertificates = true
         for number in 1...capacity { members.append(machine(number)) }
+        if plan.hasSites { placeAtSites() }
     }
 
     private func machine(_ number: Int) -> Machine {

@@ -367,6 +367,51 @@ void   swiftwater__v1__append_entries_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__append_entries_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__clock_reading__init
+                     (Swiftwater__V1__ClockReading         *message)
+{
+  static const Swiftwater__V1__ClockReading init_value = SWIFTWATER__V1__CLOCK_READING__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__clock_reading__get_packed_size
+                     (const Swiftwater__V1__ClockReading *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__clock_reading__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__clock_reading__pack
+                     (const Swiftwater__V1__ClockReading *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__clock_reading__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__clock_reading__pack_to_buffer
+                     (const Swiftwater__V1__ClockReading *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__clock_reading__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ClockReading *
+       swiftwater__v1__clock_reading__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ClockReading *)
+     protobuf_c_message_unpack (&swiftwater__v1__clock_reading__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__clock_reading__free_unpacked
+                     (Swiftwater__V1__ClockReading *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__clock_reading__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__install_snapshot_request__init
                      (Swiftwater__V1__InstallSnapshotRequest         *message)
 {
@@ -2073,7 +2118,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__request_vote_response__descript
   (ProtobufCMessageInit) swiftwater__v1__request_vote_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__field_descriptors[14] =
+static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__field_descriptors[15] =
 {
   {
     "cluster",
@@ -2243,8 +2288,21 @@ static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__fi
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "asks_for_probe",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesRequest, asks_for_probe),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__append_entries_request__field_indices_by_name[] = {
+  14,   /* field[14] = asks_for_probe */
   0,   /* field[0] = cluster */
   2,   /* field[2] = from */
   1,   /* field[1] = group */
@@ -2264,7 +2322,7 @@ static const ProtobufCIntRange swiftwater__v1__append_entries_request__number_ra
 {
   { 1, 0 },
   { 11, 9 },
-  { 0, 14 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descriptor =
 {
@@ -2274,7 +2332,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descrip
   "Swiftwater__V1__AppendEntriesRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__AppendEntriesRequest),
-  14,
+  15,
   swiftwater__v1__append_entries_request__field_descriptors,
   swiftwater__v1__append_entries_request__field_indices_by_name,
   2,  swiftwater__v1__append_entries_request__number_ranges,
@@ -2332,7 +2390,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__silent_leases__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__silent_leases__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__field_descriptors[24] =
+static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__field_descriptors[25] =
 {
   {
     "cluster",
@@ -2622,9 +2680,22 @@ static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "clocks",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesResponse, clocks),
+    &swiftwater__v1__clock_reading__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__append_entries_response__field_indices_by_name[] = {
   14,   /* field[14] = cannot_call */
+  24,   /* field[24] = clocks */
   0,   /* field[0] = cluster */
   9,   /* field[9] = conflict_index */
   8,   /* field[8] = conflict_term */
@@ -2653,7 +2724,7 @@ static const ProtobufCIntRange swiftwater__v1__append_entries_response__number_r
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 24 }
+  { 0, 25 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descriptor =
 {
@@ -2663,11 +2734,62 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descri
   "Swiftwater__V1__AppendEntriesResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__AppendEntriesResponse),
-  24,
+  25,
   swiftwater__v1__append_entries_response__field_descriptors,
   swiftwater__v1__append_entries_response__field_indices_by_name,
   2,  swiftwater__v1__append_entries_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__append_entries_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__clock_reading__field_descriptors[2] =
+{
+  {
+    "wall_ms",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ClockReading, wall_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "log_ms",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ClockReading, log_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__clock_reading__field_indices_by_name[] = {
+  1,   /* field[1] = log_ms */
+  0,   /* field[0] = wall_ms */
+};
+static const ProtobufCIntRange swiftwater__v1__clock_reading__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__clock_reading__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ClockReading",
+  "ClockReading",
+  "Swiftwater__V1__ClockReading",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ClockReading),
+  2,
+  swiftwater__v1__clock_reading__field_descriptors,
+  swiftwater__v1__clock_reading__field_indices_by_name,
+  1,  swiftwater__v1__clock_reading__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__clock_reading__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__install_snapshot_request__field_descriptors[10] =
@@ -2955,7 +3077,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__install_snapshot_response__desc
   (ProtobufCMessageInit) swiftwater__v1__install_snapshot_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__timeout_now_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor swiftwater__v1__timeout_now_request__field_descriptors[6] =
 {
   {
     "cluster",
@@ -3017,8 +3139,21 @@ static const ProtobufCFieldDescriptor swiftwater__v1__timeout_now_request__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "chosen",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TimeoutNowRequest, chosen),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__timeout_now_request__field_indices_by_name[] = {
+  5,   /* field[5] = chosen */
   0,   /* field[0] = cluster */
   2,   /* field[2] = from */
   1,   /* field[1] = group */
@@ -3028,7 +3163,7 @@ static const unsigned swiftwater__v1__timeout_now_request__field_indices_by_name
 static const ProtobufCIntRange swiftwater__v1__timeout_now_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__timeout_now_request__descriptor =
 {
@@ -3038,7 +3173,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__timeout_now_request__descriptor
   "Swiftwater__V1__TimeoutNowRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__TimeoutNowRequest),
-  5,
+  6,
   swiftwater__v1__timeout_now_request__field_descriptors,
   swiftwater__v1__timeout_now_request__field_indices_by_name,
   1,  swiftwater__v1__timeout_now_request__number_ranges,
@@ -3135,7 +3270,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__timeout_now_response__descripto
   (ProtobufCMessageInit) swiftwater__v1__timeout_now_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__propose_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor swiftwater__v1__propose_request__field_descriptors[6] =
 {
   {
     "cluster",
@@ -3197,18 +3332,32 @@ static const ProtobufCFieldDescriptor swiftwater__v1__propose_request__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "padding",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ProposeRequest, padding),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__propose_request__field_indices_by_name[] = {
   0,   /* field[0] = cluster */
   2,   /* field[2] = from */
   1,   /* field[1] = group */
+  5,   /* field[5] = padding */
   4,   /* field[4] = term */
   3,   /* field[3] = to */
 };
-static const ProtobufCIntRange swiftwater__v1__propose_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange swiftwater__v1__propose_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 7, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__propose_request__descriptor =
 {
@@ -3218,10 +3367,10 @@ const ProtobufCMessageDescriptor swiftwater__v1__propose_request__descriptor =
   "Swiftwater__V1__ProposeRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__ProposeRequest),
-  5,
+  6,
   swiftwater__v1__propose_request__field_descriptors,
   swiftwater__v1__propose_request__field_indices_by_name,
-  1,  swiftwater__v1__propose_request__number_ranges,
+  2,  swiftwater__v1__propose_request__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__propose_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

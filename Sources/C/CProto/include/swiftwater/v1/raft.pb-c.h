@@ -24,6 +24,7 @@ typedef struct Swiftwater__V1__RequestVoteResponse Swiftwater__V1__RequestVoteRe
 typedef struct Swiftwater__V1__AppendEntriesRequest Swiftwater__V1__AppendEntriesRequest;
 typedef struct Swiftwater__V1__SilentLeases Swiftwater__V1__SilentLeases;
 typedef struct Swiftwater__V1__AppendEntriesResponse Swiftwater__V1__AppendEntriesResponse;
+typedef struct Swiftwater__V1__ClockReading Swiftwater__V1__ClockReading;
 typedef struct Swiftwater__V1__InstallSnapshotRequest Swiftwater__V1__InstallSnapshotRequest;
 typedef struct Swiftwater__V1__InstallSnapshotResponse Swiftwater__V1__InstallSnapshotResponse;
 typedef struct Swiftwater__V1__TimeoutNowRequest Swiftwater__V1__TimeoutNowRequest;
@@ -321,6 +322,10 @@ struct  Swiftwater__V1__AppendEntriesRequest
    * Replaces what the receiver was told before.
    */
   Swiftwater__V1__SilentLeases *silent_leases;
+  /*
+   * Another follower cannot call the leader. The receiver should test whether its own large messages arrive.
+   */
+  protobuf_c_boolean asks_for_probe;
   Swiftwater__V1__AppendEntriesRequest__AskedCase asked_case;
   union {
     uint64_t silence_ms;
@@ -328,7 +333,7 @@ struct  Swiftwater__V1__AppendEntriesRequest
 };
 #define SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__append_entries_request__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, NULL, SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED__NOT_SET, {0} }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, NULL, 0, SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED__NOT_SET, {0} }
 
 
 /*
@@ -399,7 +404,7 @@ struct  Swiftwater__V1__AppendEntriesResponse
    */
   protobuf_c_boolean disk_full;
   /*
-   * The follower has had no connection of its own to the leader for some seconds: it cannot pass on writes or reads.
+   * The follower has had no connection of its own to the leader for some seconds, or its large messages do not arrive.
    */
   protobuf_c_boolean cannot_call;
   /*
@@ -424,7 +429,7 @@ struct  Swiftwater__V1__AppendEntriesResponse
    */
   uint64_t delay_us;
   /*
-   * The follower has lately given up leadership for being slow.
+   * The follower has lately given up leadership for being slow or unreachable.
    */
   protobuf_c_boolean yielded;
   /*
@@ -435,6 +440,10 @@ struct  Swiftwater__V1__AppendEntriesResponse
    * With write_pace: the last ten seconds of history need not be dropped yet.
    */
   protobuf_c_boolean spares_recent_history;
+  /*
+   * Sent twice a second. Not sent by an older version.
+   */
+  Swiftwater__V1__ClockReading *clocks;
   Swiftwater__V1__AppendEntriesResponse__MeasuredCase measured_case;
   union {
     uint64_t sync_us;
@@ -442,7 +451,24 @@ struct  Swiftwater__V1__AppendEntriesResponse
 };
 #define SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__append_entries_response__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED__NOT_SET, {0} }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, NULL, SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED__NOT_SET, {0} }
+
+
+/*
+ * A follower's clocks, in milliseconds since 1970. The leader reports them, and decides nothing by them.
+ */
+struct  Swiftwater__V1__ClockReading
+{
+  ProtobufCMessage base;
+  uint64_t wall_ms;
+  /*
+   * The time of the newest entry in its log.
+   */
+  uint64_t log_ms;
+};
+#define SWIFTWATER__V1__CLOCK_READING__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__clock_reading__descriptor) \
+    , 0, 0 }
 
 
 /*
@@ -511,10 +537,14 @@ struct  Swiftwater__V1__TimeoutNowRequest
   uint64_t from;
   uint64_t to;
   uint64_t term;
+  /*
+   * An operator has named the receiver. If it is elected, it ignores priorities for five minutes.
+   */
+  protobuf_c_boolean chosen;
 };
 #define SWIFTWATER__V1__TIMEOUT_NOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__timeout_now_request__descriptor) \
-    , 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0 }
 
 
 struct  Swiftwater__V1__TimeoutNowResponse
@@ -538,14 +568,16 @@ struct  Swiftwater__V1__ProposeRequest
   uint64_t group;
   uint64_t from;
   uint64_t to;
+  uint64_t term;
   /*
    * In the order in which they reached the follower. At most 1 MiB plus one command. Written last.
+   * Ignored. A request with padding and no proposals tests whether the link carries large messages.
    */
-  uint64_t term;
+  ProtobufCBinaryData padding;
 };
 #define SWIFTWATER__V1__PROPOSE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__propose_request__descriptor) \
-    , 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, {0,NULL} }
 
 
 /*
@@ -1054,6 +1086,25 @@ Swiftwater__V1__AppendEntriesResponse *
 void   swiftwater__v1__append_entries_response__free_unpacked
                      (Swiftwater__V1__AppendEntriesResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ClockReading methods */
+void   swiftwater__v1__clock_reading__init
+                     (Swiftwater__V1__ClockReading         *message);
+size_t swiftwater__v1__clock_reading__get_packed_size
+                     (const Swiftwater__V1__ClockReading   *message);
+size_t swiftwater__v1__clock_reading__pack
+                     (const Swiftwater__V1__ClockReading   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__clock_reading__pack_to_buffer
+                     (const Swiftwater__V1__ClockReading   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ClockReading *
+       swiftwater__v1__clock_reading__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__clock_reading__free_unpacked
+                     (Swiftwater__V1__ClockReading *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__InstallSnapshotRequest methods */
 void   swiftwater__v1__install_snapshot_request__init
                      (Swiftwater__V1__InstallSnapshotRequest         *message);
@@ -1422,6 +1473,9 @@ typedef void (*Swiftwater__V1__SilentLeases_Closure)
 typedef void (*Swiftwater__V1__AppendEntriesResponse_Closure)
                  (const Swiftwater__V1__AppendEntriesResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__ClockReading_Closure)
+                 (const Swiftwater__V1__ClockReading *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__InstallSnapshotRequest_Closure)
                  (const Swiftwater__V1__InstallSnapshotRequest *message,
                   void *closure_data);
@@ -1491,6 +1545,7 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__request_vote_response__d
 extern const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__silent_leases__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__clock_reading__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__install_snapshot_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__install_snapshot_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__timeout_now_request__descriptor;
