@@ -79,6 +79,9 @@ struct GrammarTests {
             ("add-server n4 [::1]:7404", .addServer(name: "n4", address: "[::1]:7404", isLearner: false)),
             ("remove-server n4", .removeServer(name: "n4")),
             ("remove-server --force n4", .removeServer(name: "n4", isForced: true)),
+            ("set-member n4 --priority 255", .setMember(name: "n4", .priority(255))),
+            ("set-member n4 --voter", .setMember(name: "n4", .voter(true))),
+            ("set-member --learner n4", .setMember(name: "n4", .voter(false))),
             ("transfer-leadership n2", .transferLeadership(name: "n2")),
             ("transaction set a b; append a 1; get a", Self.three),
             ("set k v --if-absent", .conditionalSet(key: "k", value: .data("v"), revision: 0)),
@@ -219,6 +222,11 @@ struct GrammarTests {
             ("add-server n4", "add-server: the address is missing", "usage: add-server [--learner] NAME ADDR"),
             ("add-server n4 here", "add-server: 'here' has no port: write HOST:PORT, as in 127.0.0.1:7401", nil),
             ("remove-server", "remove-server: the member's name is missing", "usage: remove-server [--force] NAME"),
+            ("set-member n4 --priority 256", "--priority must be an integer from 0 to 255, not '256'", nil),
+            (
+                "set-member n4 --priority 1 --voter", "set-member: expected exactly one of --priority, --voter and --learner",
+                "usage: set-member NAME --priority N\n       set-member NAME --voter|--learner"
+            ),
         ] as [(String, String, String?)])
     func usage(line: String, message: String, hint: String?) {
         #expect(throws: UsageError(message, hint: hint)) {

@@ -72,6 +72,28 @@ struct HealthCheckTests {
         #expect(report(Self.status("n1"), silent: ["n2"]).lines.last == "This client cannot reach n2.")
     }
 
+    @Test(
+        "A wrong clock is named, and changes no verdict", arguments: [(7_600, "8 s ahead"), (-7_199_990, "120 min behind"), (.min, "days")])
+    func clocks(offsetMs: Int64, text: String) {
+        let report = report(Self.status("n1") { $0.status.wrongClocks = [Wire.ClockOffset(name: "n2", offsetMs: offsetMs)] })
+        #expect(report.lines[0].hasPrefix("healthy: ") && report.exitCode == .done)
+        #expect(report.lines[0].contains("the clock of n2 is") && report.lines[0].contains(text))
+    }
+
+    @Test("Each lossy link is named once, whichever members know of it")
+    func links() {
+        let first = Wire.LossyLink(sender: "n1", receiver: "n2")
+        let second = Wire.LossyLink(sender: "n3", receiver: "n1")
+        let report = report(
+            Self.status("n1"), Self.status("n2") { $0.status.lossyLinks = [first] },
+            Self.status("n3") { $0.status.lossyLinks = [second, first] })
+        #expect(report.lines[0].hasPrefix("degraded: ") && report.exitCode == .done)
+        #expect(
+            report.lines[0].split(separator: "; ").dropFirst().sorted() == [
+                "the link from n1 to n2 loses large messages: check its MTU", "the link from n3 to n1 loses large messages: check its MTU",
+            ])
+    }
+
     @Test("A rival fails the check, whether a member or only the client sees it")
     func rivals() {
         for other in [Self.status("n2") { $0.status.rivals = "a rival answers" }, Self.status("n2") { $0.status.clusterID = 8 }] {

@@ -28,6 +28,9 @@ extension Random {
             Wire.LostEntries(name: text(), through: Index(number()), isRestored: bool())
         }
         status.objections = (0..<below(3)).map { _ in Wire.Objection(name: text(), reason: text()) }
+        status.wrongClocks = (0..<below(3)).map { _ in Wire.ClockOffset(name: text(), offsetMs: Int64(truncatingIfNeeded: number())) }
+        status.lossyLinks = (0..<below(3)).map { _ in Wire.LossyLink(sender: text(), receiver: text()) }
+        status.learnerLags = (0..<below(3)).map { _ in Wire.LearnerLag(name: text(), lagMs: number()) }
         let lost: [[String: Any]] = status.lostEntries.map {
             ["name": $0.name, "through_index": json($0.through.rawValue), "restored": $0.isRestored]
         }
@@ -56,6 +59,9 @@ extension Random {
             "name": status.name, "member_id": json(status.memberID.rawValue),
             "cluster_id": json(status.clusterID.rawValue), "address": status.address, "removed": status.isRemoved,
             "lost_entries": lost,
+            "wrong_clocks": status.wrongClocks.map { ["name": $0.name, "offset_ms": "\($0.offsetMs)"] },
+            "lossy_links": status.lossyLinks.map { ["sender": $0.sender, "receiver": $0.receiver] },
+            "learner_lags": status.learnerLags.map { ["name": $0.name, "lag_ms": json($0.lagMs)] as [String: Any] },
         ]
         let expected = status
         return Sample("StatusResponse", codec.encode(status), fields) { bytes in

@@ -67,6 +67,7 @@ struct Routes {
         add("POST", "/v1/cluster/transfer-leadership", ClusterAPI.transfer)
         add("POST", "/v1/cluster/add-server", ClusterAPI.addServer)
         add("POST", "/v1/cluster/remove-server", ClusterAPI.removeServer)
+        add("POST", "/v1/cluster/set-member", ClusterAPI.setMember)
         add("POST", "/v1/cluster/set-history", HistoryAPI.set)
         add("POST", "/v1/cluster/finalize-upgrade", ClusterAPI.finalizeUpgrade)
         add("POST", "/v1/cluster/set-quota", LoadAPI.setQuota)

@@ -78,6 +78,12 @@ public enum NativeServices {
         methods.unary(Wire.Path.clusterTransferLeadership) { call, message throws(Wire.DecodeFailure) in
             call.store.cluster.change(.transfer, call, try call.codec.decodeChange(message)) { call.reply(call.codec.encode($0)) }
         }
+        methods.unary(Wire.Path.clusterSetMember) { call, message throws(Wire.DecodeFailure) in
+            let (name, setting) = try call.codec.decodeSetMember(message)
+            call.store.cluster.change(.set(setting), call, Wire.ChangeRequest(name: name, address: "")) {
+                call.reply(call.codec.encode($0))
+            }
+        }
         methods.unary(Wire.Path.clusterAddServer) { call, message throws(Wire.DecodeFailure) in
             call.store.cluster.change(.add, call, try call.codec.decodeChange(message)) { call.reply(call.codec.encode($0)) }
         }

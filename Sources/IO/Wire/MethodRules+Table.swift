@@ -36,7 +36,8 @@ extension MethodRules {
             row(cluster, ["Backup", "RequestLog"], .backup, .counted, hold: .never, for: .clients),
             row(cluster, ["Top"], .polledLog, .exempt, hold: .never, for: .clients),
             row(cluster, ["Usage", "ListQuotas"], .data, .counted, hold: .never, for: .clients),
-            row(cluster, ["AddServer", "RemoveServer", "TransferLeadership"], .administer, .exempt, hold: .never, for: .peers),
+            row(
+                cluster, ["AddServer", "RemoveServer", "SetMember", "TransferLeadership"], .administer, .exempt, hold: .never, for: .peers),
             row(cluster, ["SetHistory", "FinalizeUpgrade", "SetQuota"], .administer, .exempt, hold: .never, for: .clients),
             row(auth, ["SignIn", "SignOut"], .signIn, .exempt, hold: .never, for: .clients),
             row(auth, ["DescribeAuth"], .user, .exempt, hold: .never, for: .clients),
@@ -95,7 +96,9 @@ extension MethodRules {
             row(lease, ["grant", "revoke"], .data, .counted, hold: .never, for: .clients),
             row(lease, ["time-to-live", "list"], .data, .counted, hold: .never, for: .readOnlyDashboard),
             row(cluster, ["open-session"], .user, .counted, hold: .never, for: .clients),
-            row(cluster, ["transfer-leadership", "add-server", "remove-server"], .administer, .exempt, hold: .never, for: .clients),
+            row(
+                cluster, ["transfer-leadership", "add-server", "remove-server", "set-member"], .administer, .exempt, hold: .never,
+                for: .clients),
             row(cluster, ["set-history", "finalize-upgrade", "set-quota"], .administer, .exempt, hold: .never, for: .clients),
             row(cluster, ["quotas"], .data, .counted, hold: .never, for: .readOnlyDashboard),
             row(cluster, ["top", "log"], .polledLog, .exempt, hold: .never, for: .readOnlyDashboard),

@@ -42,6 +42,7 @@ public enum Wire {
         public static let clusterRequestLog = "/swiftwater.v1.Cluster/RequestLog"
         public static let clusterAddServer = "/swiftwater.v1.Cluster/AddServer"
         public static let clusterRemoveServer = "/swiftwater.v1.Cluster/RemoveServer"
+        public static let clusterSetMember = "/swiftwater.v1.Cluster/SetMember"
         public static let clusterTransferLeadership = "/swiftwater.v1.Cluster/TransferLeadership"
         public static let clusterOpenSession = "/swiftwater.v1.Cluster/OpenSession"
         public static let clusterBackup = "/swiftwater.v1.Cluster/Backup"
@@ -81,7 +82,7 @@ public enum Wire {
             kvPing, kvGet, kvSet, kvStrlen, kvDelete, kvAppend, kvKeys, kvRange, kvTransact, kvWatch, kvCompact,
             leaseGrant, leaseKeepAlive, leaseRevoke, leaseTimeToLive, leaseList, mirrorFollow, authSignIn, authSignOut, authDescribe,
             authChange,
-            clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterTransferLeadership,
+            clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterSetMember, clusterTransferLeadership,
             clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade, clusterRevisionAt,
             clusterUsage, clusterSetQuota, clusterListQuotas, clusterTop, clusterEvents,
             raftHello, raftRequestVote, raftAppendEntries, raftInstallSnapshot, raftTimeoutNow, raftPropose,

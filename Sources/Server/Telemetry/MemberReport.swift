@@ -25,6 +25,8 @@ public struct MemberReport: Sendable {
     /// Until the replica next acts by itself: on a follower that nobody writes to, until it campaigns.
     public var deadlineIn = Interval.zero
     public var peers: [Peer] = []
+    /// Of all members, whereas the status lists only the wrong clocks. Empty unless this member leads.
+    public var clockOffsets: [Wire.ClockOffset] = []
     /// Connections that TLS has refused or ended, by reason.
     public var tlsFailures: [String: UInt64] = [:]
     /// HOST:PORT of this member's gateway.

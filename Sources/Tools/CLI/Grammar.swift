@@ -203,6 +203,9 @@ package struct Grammar: Sendable {
             let (member, address) = try Self.nameAndAddress(arguments)
             guard name == "add-server" else { return .replaceServer(name: member, address: address) }
             return .addServer(name: member, address: address, isLearner: arguments.flags.contains("--learner"))
+        case "set-member":
+            try arguments.expect(1...1)
+            return .setMember(name: try Self.text(arguments.words[0]), try Self.memberSetting(arguments))
         case "remove-server", "transfer-leadership":
             try arguments.expect(1...1)
             let member = try Self.text(arguments.words[0])
@@ -322,6 +325,18 @@ extension Grammar {
         let scheme = list.needsTLS && arguments.reference.name == "add-server" ? "https://" : ""
         guard list.endpoints.count == 1 else { throw wrongCount(arguments.reference.name, "expected one address") }
         return (try text(arguments.words[0]), scheme + list.endpoints[0].description)
+    }
+
+    private static func memberSetting(_ arguments: Arguments) throws(UsageError) -> Wire.MemberSetting {
+        let priority = arguments.values["--priority"]
+        guard arguments.flags.count == (priority == nil ? 1 : 0) else {
+            throw wrongCount("set-member", "expected exactly one of --priority, --voter and --learner")
+        }
+        guard let priority else { return .voter(arguments.flags.contains("--voter")) }
+        guard let number = UInt8(priority.utf8String ?? "") else {
+            throw UsageError("--priority must be an integer from 0 to 255, not '\(priority)'")
+        }
+        return .priority(number)
     }
 
     /// Refuses invalid UTF-8, because repairing it would make different inputs equal. The error omits the word, which may be a secret.

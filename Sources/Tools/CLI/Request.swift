@@ -40,6 +40,7 @@ enum Request: Equatable, Sendable {
     /// The member at `address` takes the place of the one called `name`.
     case replaceServer(name: String, address: String)
     case transferLeadership(name: String)
+    case setMember(name: String, Wire.MemberSetting)
     case finalizeUpgrade
     case watch(WatchOrder)
     case lab(LabOrder)
@@ -49,6 +50,7 @@ enum Request: Equatable, Sendable {
         switch self {
         case .watch, .lock, .lease(.keepAlive): nil
         case .addServer, .replaceServer: "waiting for the new member"
+        case .setMember(_, .voter(true)): "waiting for the member to catch up"
         case .ambiguousLease(_, let request): request.activity
         default: "waiting for the cluster"
         }

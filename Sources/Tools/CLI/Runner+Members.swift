@@ -24,6 +24,16 @@ extension Runner {
         return ClusterPrinter(style).change(try await client.replaceServer(name: name, address: address))
     }
 
+    func setMember(_ name: String, to setting: Wire.MemberSetting) async throws(ClientError) -> Printed {
+        if let refusal = try await missingQuorum() { return refusal.printed }
+        do {
+            return ClusterPrinter(style).change(try await client.setMember(name: name, to: setting))
+        } catch {
+            guard error.isUnimplemented else { throw error }
+            return Failure("a member runs a version without set-member; nothing was changed", hint: "upgrade every member first").printed
+        }
+    }
+
     func finalizeUpgrade() async throws(ClientError) -> Printed {
         var isKnown = true
         do { try await client.finalizeUpgrade() } catch {

@@ -90,6 +90,7 @@ package struct Runner: Sendable {
                 return try await removeServer(name, isForced: isForced)
             case .transferLeadership(let name):
                 return ClusterPrinter(style).change(try await client.transferLeadership(to: name))
+            case .setMember(let name, let setting): return try await setMember(name, to: setting)
             case .finalizeUpgrade: return try await finalizeUpgrade()
             case .watch(let order): return try await watch(order)
             case .lab(let order):

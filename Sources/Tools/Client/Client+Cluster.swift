@@ -160,8 +160,14 @@ extension Client {
         return try await change(MethodPath(Wire.Path.clusterRemoveServer), codec.encode(removal: request), timeout: options.changeTimeout)
     }
 
+    /// Sets a member's priority, promotes a learner or demotes a voter. A promotion returns once the member has caught up and votes.
+    public func setMember(name: String, to setting: Wire.MemberSetting) async throws(ClientError) -> Wire.ChangeResponse {
+        try await change(
+            MethodPath(Wire.Path.clusterSetMember), codec.encodeSetMember(name: name, to: setting), timeout: options.changeTimeout)
+    }
+
     /// Puts the member that runs at `address` in the place of a lost one: lets it in, and when it votes, lets the other go.
-    /// The same member at another address is only reached there from now on.
+    /// The new member inherits the priority. The same member at another address is only reached there from now on.
     public func replaceServer(name: String, address: String) async throws(ClientError) -> Wire.ChangeResponse {
         let old = try await member(named: name)
         let newcomer = try await statusOf(address)
@@ -170,6 +176,10 @@ extension Client {
             name: newcomer.name, address: newcomer.peerAddress.isEmpty ? address : newcomer.peerAddress, isLearner: old.standing == .learner
         )
         guard added.status == .ok, newcomer.memberID != old.id else { return added }
+        if old.priority > added.configuration?.configuration[newcomer.memberID]?.priority ?? 0 {
+            let raised = try await setMember(name: newcomer.name, to: .priority(old.priority))
+            guard raised.status == .ok else { return raised }
+        }
         return try await removeServer(name: name)
     }
 

@@ -88,6 +88,7 @@ ROWS = [
     Row("login guest --password secret", QUORUM, effect=("cat .config/swiftwater/tokens", "127")),
     Row("transfer-leadership n3", BOTH, effect=("status", r"n3 .*\bleader\b"), after="transfer-leadership n2"),
     Row("remove-server n6", BOTH, effect=("members", "!n6")),
+    Row("set-member n7 --priority 77", BOTH, effect=("members", r"n7 .* 77\b")),
     Row("retire n7={n7}", BOTH, effect=("members", "!n7")),
     Row("add-server n4 {n4}", BOTH, effect=("members", "!n4.*learner")),
     Row("replace-server n4 {n5}", BOTH, effect=("members", "!n4")),

@@ -20,8 +20,9 @@ def check_changes(endpoints, **options):
             root.users.add(name, "secret")
         root.users.grant("root", "root")
         root.users.set_authentication(True)
-        changes = [lambda db: db.members.add(other.name, other.address), lambda db: db.members.remove(other.name),
-                   lambda db: db.members.transfer_leadership(own.name)]
+        changes = [lambda db: db.members.add(other.name, other.address), lambda db: db.members.demote(other.name),
+                   lambda db: db.members.promote(other.name), lambda db: db.members.remove(other.name),
+                   lambda db: db.members.transfer_leadership(own.name), lambda db: db.members.set_priority(own.name, 9)]
         with pytest.raises(sw.Refused, match="not a member"):
             root.members.transfer_leadership("nobody")
         for change in changes:
@@ -30,6 +31,7 @@ def check_changes(endpoints, **options):
             change(root)
         eventually(lambda: [each.name for each in root.members.list() if each.is_leader] == [own.name], "the follower leads")
         assert other not in root.members.list()
+        assert [each.name for each in root.members.list() if each.priority == 9] == [own.name]
 
 
 @pytest.mark.main_path

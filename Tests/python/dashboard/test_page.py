@@ -29,6 +29,16 @@ def test_leadership_is_handed_over_by_a_button(page, members):
     page.until(lambda: "becomes leader in term" in page.text("#happened"), "what happened is told")
 
 
+def test_priorities_are_shown_once_there_are_any(page, members):
+    page.view("members")
+    page.until(lambda: "n3" in page.text("#configuration"), "the members are listed")
+    true("priority" not in page.text("#configuration"), "no priority is set")
+    name = f"n{leader_of(members) + 1}"
+    for priority in 7, 0:
+        equal(members[0].v1("cluster/set-member", {"name": name, "priority": priority}).json()["status"], "OK")
+        page.until(lambda shown=priority > 0: ("yes, priority 7" in page.text("#configuration")) == shown, "the table follows")
+
+
 @pytest.mark.main_path
 def test_keys_are_browsed_and_changed(page, members):
     page.view("keys")

@@ -228,6 +228,23 @@ def test_a_member_that_crashes_again_and_again(world):
     world.fires("Restarting", crash, instance="n2")
 
 
+def test_a_wrong_clock(world):
+    world.run("cc", "-shared", "-fPIC", "-o", "clock.so", pathlib.Path(__file__).with_name("shifted_clock.c"), status=0)
+    world[1].kill()
+    world[1].env["LD_PRELOAD"] = world.directory / "clock.so"
+    world[1].start().wait_until_ready()
+    try:
+        world.fires("ClockWrong", member="n2")
+        true(not world.prometheus.fires("ClockWrong", member="n3"), "the other clocks are right")
+        for command in "status", "health":
+            true("the clock of n2 is 60 min ahead" in world.cli(command), f"{command} names the clock")
+    finally:
+        world[1].kill()
+        del world[1].env["LD_PRELOAD"]
+        world[1].start()
+    world.ends("ClockWrong")
+
+
 def test_a_damaged_disk(world):
     world[1].kill()
     (world.directory / "n2/identity").write_bytes(b"damaged")

@@ -117,6 +117,14 @@ groups:
         annotations:
           summary: '{{ $labels.member }} is much slower than another member. The cause is its {{ $labels.cause }}.'
 
+      - alert: SwiftwaterClockWrong
+        expr: max by (job, member) (abs(swiftwater_clock_offset_seconds)) > 5
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The clock of {{ $labels.member }} differs from the others by {{ $value | humanizeDuration }}.'
+
       - alert: SwiftwaterDiskStalled
         expr: swiftwater_fsync_pending_seconds > 2
         for: 30s

@@ -26,6 +26,7 @@ class Member:
     address: str
     is_voter: bool
     is_leader: bool
+    priority: int = 0
 
 
 class Members:
@@ -41,7 +42,7 @@ class Members:
     def list(self) -> list[Member]:
         status = self.status()
         members = sorted(status.members, key=lambda each: each.name)
-        return [Member(each.name, each.address, each.voter, each.name == status.leader) for each in members]
+        return [Member(each.name, each.address, each.voter, each.name == status.leader, each.priority) for each in members]
 
     def add(self, name: str, address: str, *, learner: bool = False) -> None:
         """Adds a server that runs with --join, or makes a learner a voter."""
@@ -49,6 +50,19 @@ class Members:
 
     def remove(self, name: str) -> None:
         self._change("Cluster/RemoveServer", cluster.RemoveServerRequest(name=name))
+
+    def set_priority(self, name: str, priority: int) -> None:
+        """The healthy voter with the highest priority, from 0 to 255, leads."""
+        if not 0 <= priority <= 255:
+            raise ValueError(f"a priority must be from 0 to 255, not {priority}")
+        self._change("Cluster/SetMember", cluster.SetMemberRequest(name=name, priority=priority))
+
+    def promote(self, name: str) -> None:
+        """Returns once the learner has caught up and votes."""
+        self._change("Cluster/SetMember", cluster.SetMemberRequest(name=name, voter=True))
+
+    def demote(self, name: str) -> None:
+        self._change("Cluster/SetMember", cluster.SetMemberRequest(name=name, voter=False))
 
     def transfer_leadership(self, name: str) -> None:
         self._change("Cluster/TransferLeadership", cluster.TransferLeadershipRequest(name=name))

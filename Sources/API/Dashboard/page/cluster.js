@@ -90,8 +90,9 @@ export class ClusterView {
   async lead(name) {
     const leader = this.health.leader.name;
     note($('#lead-note'), '');
-    const { status } = await this.api.ask('/v1/cluster/transfer-leadership', { name }, leader).catch((error) => ({ status: error.message }));
+    const { status, message } = await this.api.ask('/v1/cluster/transfer-leadership', { name }, leader).catch((error) => ({ status: error.message }));
     if (status !== 'OK') note($('#lead-note'), `${leader} could not transfer leadership to ${name}: ${status}`, 'bad');
+    else note($('#lead-note'), message);
   }
 
   drawCharts(time) {

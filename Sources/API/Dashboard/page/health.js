@@ -18,7 +18,7 @@ const say = (members, one, many) => `${names(members)} ${members.length === 1 ? 
 export class Health {
   constructor(history, time) {
     this.time = time;
-    this.members = history.configuration(time).map(({ name, voter, address }) => ({ name, voter, address, ...history.record(name, time) }));
+    this.members = history.configuration(time).map(({ name, voter, address, priority = 0 }) => ({ name, voter, address, priority, ...history.record(name, time) }));
     this.answering = this.members.filter(({ state }) => state);
     this.voters = this.members.filter(({ voter }) => voter);
     this.majority = Math.floor(this.voters.length / 2) + 1;

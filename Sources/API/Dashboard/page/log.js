@@ -132,7 +132,7 @@ export class LogView {
         + (one.size ? ` … (${number(one.size)} bytes)` : '') + (one.at_revision ? `--at ${one.at_revision}` : '');
     };
     const otherwise = (entry.otherwise ?? []).map(operation);
-    const lines = entry.members ? entry.members.map((member) => `${member.name} at ${member.address}${member.voter ? '' : ', a learner'}`)
+    const lines = entry.members ? entry.members.map((member) => `${member.name} at ${member.address}${member.voter ? '' : ', a learner'}${member.priority ? `, priority ${member.priority}` : ''}`)
       : [...(entry.compare ?? []).map(comparison), ...(entry.operations ?? []).map(operation), ...(otherwise.length ? ['else', ...otherwise] : [])];
     $('#entry').replaceChildren(
       h('h2', {}, `Entry ${number(entry.index)} on ${name}`),

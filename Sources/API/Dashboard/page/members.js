@@ -49,7 +49,8 @@ export class MembersView {
     const body = $('#configuration tbody');
     const { unstarted = [], members: known = [] } = leader?.state ?? answering[0]?.state ?? {};
     this.ids = new Map(known.map((member) => [member.name, member.etcd_id]));
-    const stamp = JSON.stringify([unstarted, members.map(({ name, address, voter, role, tone, state }) => [name, address, voter, role, tone, state?.run_id, this.ids.get(name)])]);
+    this.hasPriorities = members.some(({ priority }) => priority > 0);
+    const stamp = JSON.stringify([unstarted, members.map(({ name, address, voter, priority, role, tone, state }) => [name, address, voter, priority, role, tone, state?.run_id, this.ids.get(name)])]);
     if (stamp !== this.drawn) body.replaceChildren(...members.map((member) => this.row(member, Boolean(leader?.state) && members.length > 1)), ...unstarted.map(unstartedRow));
     this.drawn = stamp;
     for (const [place, { state }] of members.entries()) text($('.uptime', body.rows[place]), state ? duration(state.uptime_ms) : '–');
@@ -60,9 +61,10 @@ export class MembersView {
   }
 
   row(member, isRemovable) {
-    const { name, address, voter, role, tone, state, last } = member;
+    const { name, address, voter, priority, role, tone, state, last } = member;
+    const votes = `${voter ? 'yes' : 'no'}${this.hasPriorities ? `, priority ${priority}` : ''}`;
     const cells = [
-      h('span', { class: 'badge', 'data-tone': tone }, role), address, h('code', {}, this.ids.get(name) ?? '–'), voter ? 'yes' : 'no',
+      h('span', { class: 'badge', 'data-tone': tone }, role), address, h('code', {}, this.ids.get(name) ?? '–'), votes,
       state?.http_address && pageOf(state) ? h('a', { href: `${pageOf(state)}/` }, state.http_address) : '–', last?.version ?? '–', h('span', { class: 'uptime' }),
       h('button', { class: 'small danger', 'data-writes': true, disabled: !isRemovable, onclick: () => this.remove(member) }, 'Remove')];
     return labelCells($('#configuration'), h('tr', { class: state ? null : 'gone' }, h('th', { scope: 'row' }, name), cells.map((cell) => h('td', {}, cell))));

@@ -48,6 +48,9 @@ extension MemberReport {
             "slow_members": status.slowMembers.map {
                 ["name": $0.name, "cause": $0.slowness.cause.rawValue, "time_ms": $0.slowness.time.milliseconds] as JSONObject
             },
+            "wrong_clocks": status.wrongClocks.map { ["name": $0.name, "offset_ms": Int($0.offsetMs)] as JSONObject },
+            "lossy_links": status.lossyLinks.map { ["sender": $0.sender, "receiver": $0.receiver] as JSONObject },
+            "learner_lags": status.learnerLags.map { ["name": $0.name, "lag_ms": $0.lagMs] as JSONObject },
             "heartbeat_ms": heartbeatInterval.milliseconds,
             "election_min_ms": electionTimeout.lowerBound.milliseconds,
             "election_max_ms": electionTimeout.upperBound.milliseconds,
@@ -81,7 +84,10 @@ extension MemberReport {
 }
 
 extension Configuration.Member {
-    var fields: JSONObject { ["id": JSONIdentity(id.rawValue), "name": name, "address": address, "voter": isVoter] }
+    var fields: JSONObject {
+        let shownPriority: Int? = priority == 0 ? nil : Int(priority)
+        return ["id": JSONIdentity(id.rawValue), "name": name, "address": address, "voter": isVoter, "priority": shownPriority]
+    }
 }
 
 extension Configuration.Reservation {

@@ -101,6 +101,9 @@ struct Metrics {
                     (["member": name, "cause": cause.rawValue], slow.count { $0.name == name && $0.slowness.cause == cause })
                 }
             })
+        page.add(
+            "clock_offset_seconds", .gauge, "The member's wall clock minus the median of all members' clocks (leader only).",
+            each: report.clockOffsets.map { (["member": $0.name], Double($0.offsetMs) / 1_000) })
     }
 
     private mutating func addRequests() {

@@ -63,6 +63,20 @@ enum ClusterAPI {
         }
     }
 
+    static func setMember(_ call: Call, _ body: Bytes) {
+        call.decode(body, memberSetting) { name, setting in
+            call.store.cluster.change(.set(setting), call, Wire.ChangeRequest(name: name, address: "")) { call.respond($0.fields) }
+        }
+    }
+
+    private static func memberSetting(_ json: JSONText) throws -> (name: String, setting: Wire.MemberSetting) {
+        let fields = try Fields(json, ["name", "priority", "voter"])
+        let name: String = try fields.get("name")
+        guard (1...1 << 10).contains(name.utf8.count) else { throw fields.fail("name", "must have 1 to 1024 bytes") }
+        guard fields.has("priority") != fields.has("voter") else { throw fields.fail("give either 'priority' or 'voter'") }
+        return (name, fields.has("priority") ? .priority(try fields.get("priority")) : .voter(try fields.get("voter")))
+    }
+
     private static func change(_ json: JSONText) throws -> Wire.ChangeRequest {
         let fields = try Fields(json, ["name", "address", "learner", "force"])
         let request = try Wire.ChangeRequest(

@@ -51,6 +51,12 @@ extension Wire {
         public var obstacle = ""
         public var rivals = ""
         public var slowMembers: [SlowMember] = []
+        /// Only from a leader.
+        public var wrongClocks: [ClockOffset] = []
+        /// Only this member's own links.
+        public var lossyLinks: [LossyLink] = []
+        /// Only from a leader.
+        public var learnerLags: [LearnerLag] = []
         /// The cluster's, and the highest that this member supports; 0 from versions that do not report them.
         public var featureLevel: UInt64 = 0
         public var supportedFeatureLevel: UInt64 = 0
@@ -203,13 +209,13 @@ extension Wire {
         case timeout = 3
     }
 
-    /// What those three answer.
+    /// The response to those three, and to SetMember.
     public struct ChangeResponse: Equatable, Sendable {
         public var status: ChangeStatus
         /// HOST:PORT of the leader; empty when the member knows of none.
         public var leaderHint: String
         public var configuration: PlacedConfiguration?
-        /// For people; empty when all is well.
+        /// For people; usually empty after a success.
         public var message: String
 
         public init(

@@ -42,6 +42,9 @@ extension Wire.Codec {
         (message.pointee.store_bytes, message.pointee.quota_bytes) = (status.storeBytes, status.quotaBytes)
         (message.pointee.obstacle, message.pointee.rivals) = (arena.copy(status.obstacle), arena.copy(status.rivals))
         (message.pointee.n_slow_members, message.pointee.slow_members) = build(status.slowMembers.map(build(slow:)))
+        (message.pointee.n_wrong_clocks, message.pointee.wrong_clocks) = build(status.wrongClocks.map(build(clock:)))
+        (message.pointee.n_lossy_links, message.pointee.lossy_links) = build(status.lossyLinks.map(build(lossy:)))
+        (message.pointee.n_learner_lags, message.pointee.learner_lags) = build(status.learnerLags.map(build(learner:)))
         message.pointee.archive = status.archive.map(build(archive:))
         message.pointee.health = status.health.map(build(health:))
         return pack(message)
@@ -122,6 +125,7 @@ extension Wire.Codec {
                     Wire.Objection(name: try objection.name.text("objections.name"), reason: try objection.reason.text("objections.reason"))
                 )
             }
+            try status.readClocksLinksAndLags(of: message)
             return status
         }
     }

@@ -37,6 +37,12 @@ public struct HealthCheck: Sendable {
     public init(_ status: Wire.Status) { self.status = status }
 
     public var verdict: ClusterHealth {
+        var verdict = condition
+        verdict.reason = ([verdict.reason] + status.warnings).joined(separator: "; ")
+        return verdict
+    }
+
+    private var condition: ClusterHealth {
         let own = status.isRemoved ? removed : hasMajority ? withMajority : withoutMajority
         guard !status.rivals.isEmpty else { return own }
         return verdict(
@@ -87,6 +93,10 @@ public struct HealthCheck: Sendable {
         if !problems.isEmpty {
             let advice = "Reads and writes work through \(Self.list(names(with: nil))). \(margin) \(remedies)"
             return verdict(.degraded, hasFullDisk ? "Disk full" : "Degraded", facts, advice, priority)
+        }
+        if !status.lossyLinks.isEmpty {
+            let advice = "Writes that need this link are slow or fail. Lower the MTU on both hosts, or repair the path between them."
+            return verdict(.degraded, "Lossy link", lead, advice, isLeader ? .leader : .ownProblem)
         }
         if let (title, fact, advice) = lesserProblem { return verdict(.degraded, title, "\(lead); \(fact)", advice, priority) }
         if let whyNotReady {

@@ -53,17 +53,46 @@ extension Cluster {
         call.store.requests.submit(.changeMembers(change), for: call, waiter(call, then)) { $0.deadline = deadline(of: call) }
     }
 
+    func set(_ call: Call, _ request: Wire.ChangeRequest, to setting: Wire.MemberSetting, then: @escaping Changed) {
+        guard isLeader else { return then(response(.notLeader, to: call)) }
+        call.visit?.note(subject(of: .set(setting), request))
+        guard configuration[name: request.name] != nil else { return call.fail(unknownMember(request.name)) }
+        let change: MemberChange =
+            switch setting {
+            case .priority(let priority): .setPriority(priority, name: request.name)
+            case .voter(let isVoter): .setVoting(isVoter, name: request.name)
+            }
+        call.store.requests.submit(.changeMembers(change), for: call, waiter(call, then)) { $0.deadline = deadline(of: call) }
+    }
+
     /// Without a name, to whichever member is best.
     public func transferLeadership(_ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
         guard isLeader else { return then(response(.notLeader, to: call)) }
         let target = configuration[name: request.name]?.id
-        guard target != nil || request.name.isEmpty else {
-            return call.fail(Failure(.invalidArgument, "'\(request.name.abridged)' is not a member of this cluster"))
-        }
+        guard target != nil || request.name.isEmpty else { return call.fail(unknownMember(request.name)) }
         if let failure = wrongAddress(in: request) { return call.fail(failure) }
         guard target != memberID else { return then(response(.ok, to: call)) }
         if target != nil { call.visit?.note("hand leadership to \(request.name)") }
-        call.store.requests.submit(.transferLeadership(to: target), for: call, waiter(call, then))
+        let waiter = waiter(call) { [self] response in
+            var response = response
+            if response.status == .ok { response.message = priorityNotice(forTransferTo: request.name) ?? "" }
+            then(response)
+        }
+        call.store.requests.submit(.transferLeadership(to: target), for: call, waiter)
+    }
+
+    /// Tells the operator that the priorities will undo a transfer. Nil if they will not.
+    private func priorityNotice(forTransferTo name: String) -> String? {
+        guard let target = configuration[name: name],
+            let preferred = configuration.members.filter(\.isVoter).max(by: { $0.priority < $1.priority }),
+            preferred.priority > target.priority
+        else { return nil }
+        return "\(name) leads for only 5 minutes, because \(preferred.name) has a higher priority. "
+            + "To make the transfer last: swiftwater set-member \(name) --priority \(preferred.priority)"
+    }
+
+    private func unknownMember(_ name: String) -> Failure {
+        Failure(.invalidArgument, "'\(name.abridged)' is not a member of this cluster")
     }
 
     /// Gives the name of a server that runs at `address` and waits to be added; nil when its place is to be reserved instead.

@@ -8,14 +8,16 @@ import Wire
 
 // Any member takes a change of members or of leadership, checks the client's rights, and passes it to the leader.
 extension Cluster {
-    public enum ChangeKind {
+    public enum ChangeKind: Equatable {
         case add, remove, transfer
+        case set(Wire.MemberSetting)
 
         fileprivate var path: String {
             switch self {
             case .add: Wire.Path.clusterAddServer
             case .remove: Wire.Path.clusterRemoveServer
             case .transfer: Wire.Path.clusterTransferLeadership
+            case .set: Wire.Path.clusterSetMember
             }
         }
     }
@@ -33,7 +35,12 @@ extension Cluster {
             call.visit?.note(subject(of: kind, request))
             var forwarded = request
             forwarded.mayBePassedOn = false
-            let message = kind == .remove ? call.codec.encode(removal: forwarded) : call.codec.encode(forwarded)
+            let message =
+                switch kind {
+                case .add, .transfer: call.codec.encode(forwarded)
+                case .remove: call.codec.encode(removal: forwarded)
+                case .set(let setting): call.codec.encodeSetMember(name: request.name, to: setting)
+                }
             let header = call.visit?.token ?? call.exchange.metadata("token") ?? call.exchange.metadata("authorization")
             let token = header?.split(separator: " ").last.map(String.init)
             let patience = call.deadline == .never ? .seconds(60) : call.deadline - loop.now
@@ -59,6 +66,7 @@ extension Cluster {
         case .add: add(call, request, then: then)
         case .remove: remove(call, request, then: then)
         case .transfer: transferLeadership(call, request, then: then)
+        case .set(let setting): set(call, request, to: setting, then: then)
         }
     }
 
@@ -66,6 +74,9 @@ extension Cluster {
         // The peer listener of 0.3.0 refuses transfers.
         let isTooOld = kind == .transfer && result.status.code == .permissionDenied
         if result.neverSent || isTooOld { return then(response(.notLeader, to: call)) }
+        if case .set = kind, result.status.code == .unimplemented {
+            return call.fail(Failure(.failedPrecondition, "the leader runs a version without set-member: upgrade every member first"))
+        }
         guard result.isOK else {
             return call.fail(result.status, trailers: result.trailers[Metadata.notAppliedName] == "1" ? .notApplied : Metadata())
         }
@@ -76,11 +87,13 @@ extension Cluster {
     }
 
     /// For the audit trail. Only this member's line is sure to name the client.
-    private func subject(of kind: ChangeKind, _ request: Wire.ChangeRequest) -> String {
+    func subject(of kind: ChangeKind, _ request: Wire.ChangeRequest) -> String {
         switch kind {
         case .add: "add member \(request.name.prefix(64)) at \(request.address.abridged)"
         case .remove: "remove member \(request.name.prefix(64))"
         case .transfer: "hand leadership to \(request.name.prefix(64))"
+        case .set(.priority(let priority)): "set the priority of member \(request.name.prefix(64)) to \(priority)"
+        case .set(.voter(let isVoter)): "\(isVoter ? "promote" : "demote") member \(request.name.prefix(64))"
         }
     }
 }

@@ -36,8 +36,13 @@ struct HealthReport {
         return reports.allSatisfy { $0.presence == .unreachable } ? .noAnswer : .clusterError
     }
 
+    /// Only the leader compares clocks, and a lossy link may be known to just one of its ends. So every member's warnings count.
+    private var reason: String {
+        reports.compactMap(\.status).flatMap(\.warnings).reduce(verdict.reason) { $0.contains($1) ? $0 : "\($0); \($1)" }
+    }
+
     var lines: [String] {
-        var lines = ["\(verdict.level.name): \(verdict.reason)", verdict.advice]
+        var lines = ["\(verdict.level.name): \(reason)", verdict.advice]
         let unseen = reports.filter { $0.presence == .unreachable }.map(\.label)
         if verdict.level == .healthy, !unseen.isEmpty { lines.append("This client cannot reach \(unseen.joined(separator: ", ")).") }
         return lines.map { Quoting.oneLine(Bytes(utf8: $0)) }
@@ -45,7 +50,7 @@ struct HealthReport {
 
     var json: JSONText {
         .of([
-            ("level", verdict.level.name), ("title", verdict.title), ("reason", verdict.reason), ("advice", verdict.advice),
+            ("level", verdict.level.name), ("title", verdict.title), ("reason", reason), ("advice", verdict.advice),
             ("rival", hasRival),
         ])
     }

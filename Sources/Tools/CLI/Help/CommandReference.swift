@@ -232,7 +232,7 @@ extension CommandReference {
             details: [
                 "The member must be running: swiftwaterd --name NAME --listen ADDR --join ADDR-OF-ANOTHER adds itself.",
                 "A new member catches up before it votes. For an existing member, updates its address and promotes a learner.",
-                "--learner never demotes a voter.",
+                "--learner never demotes a voter: use set-member for that.",
             ],
             options: [Option(name: "--learner", value: nil, meaning: "add a non-voting member that replicates and serves reads")],
             arguments: [.newName, .address]),
@@ -251,11 +251,26 @@ extension CommandReference {
             summary: "replace a lost member",
             details: [
                 "Start the new one at NEW-ADDR first, with --join and a new name. This waits until it votes, then removes NAME.",
+                "The new member inherits the priority of NAME.",
                 "Refused when NEW-ADDR is a voter already and an even number of voters would remain: use remove-server for that.",
             ],
             arguments: [.member, .address]),
         CommandReference(
+            name: "set-member", chapter: .cluster, synopsis: ["NAME --priority N", "NAME --voter|--learner"],
+            summary: "set a member's priority, or promote or demote it",
+            details: [
+                "The healthy voter with the highest priority leads. swiftwater members shows the priorities.",
+                "A demotion is refused unless a majority of the remaining voters is reachable. A demoted leader hands over.",
+            ],
+            options: [
+                Option(name: "--priority", value: "N", meaning: "0 to 255; members start with 0"),
+                Option(name: "--voter", value: nil, meaning: "promote a learner, and wait until it has caught up and votes"),
+                Option(name: "--learner", value: nil, meaning: "demote a voter; it still replicates and serves clients"),
+            ],
+            arguments: [.member], examples: [("set-member n1 --priority 10", "OK")]),
+        CommandReference(
             name: "transfer-leadership", chapter: .cluster, synopsis: ["NAME"], summary: "transfer leadership to NAME",
+            details: ["If another voter has a higher priority, NAME leads for 5 minutes. To make the transfer last, use set-member."],
             arguments: [.member]),
         QuotaOrder.reference,
         CommandReference(

@@ -18,7 +18,7 @@ enum Habits {
         (["setex", "psetex", "expire"], "set K V --ttl SECONDS"), (["setnx"], "set K V --if-absent"), (["ttl"], "lease show ID"),
         (["txn", "multi", "exec", "mset"], "transaction 'set a 1; set b 2'"), (["rpush"], "append --item K V"), (["lrange"], "get K"),
         (["llen"], "strlen K"), (["info", "endpoint"], "status"), (["subscribe", "monitor"], "watch [PREFIX]"),
-        (["member"], "members, add-server or remove-server"), (["move-leader"], "transfer-leadership NAME"),
+        (["member"], "members, add-server, set-member or remove-server"), (["move-leader"], "transfer-leadership NAME"),
         (["snapshot"], "backup, restore or inspect"),
     ]
 

@@ -22,7 +22,9 @@ package struct ClusterPrinter: Sendable {
         let upgrade = UpgradeState(reports.compactMap(\.status))
         let health = HealthReport(reports)
         guard style != .json else {
-            var fields: [(String, any JSONValue)] = [("members", reports.map(Self.json))]
+            var fields: [(String, any JSONValue)] = [
+                ("members", reports.map { Self.json($0, lagMs: Self.lagMs(of: $0.name, in: reports)) })
+            ]
             if hasLevels { fields.append(("can_finalize", upgrade == .canBeFinalized)) }
             fields.append(("health", health.json))
             return Printed(line: JSONText.of(fields).text, code: code)
@@ -33,6 +35,7 @@ package struct ClusterPrinter: Sendable {
         ])
         for report in reports {
             let name = report.name.isEmpty ? "?" : report.name
+            let lag = Self.lagMs(of: name, in: reports).map { "lag \(Durations.fixed(Double($0) / 1_000, places: 2)) s" }
             switch report.answer {
             case .success(let status):
                 table.add(
@@ -41,15 +44,23 @@ package struct ClusterPrinter: Sendable {
                         status.leader.isEmpty ? "-" : status.leader, "\(status.lastLogIndex)", "\(status.commitIndex)",
                         "\(status.appliedIndex)", Durations.text(report.roundTrip),
                     ] + (hasLevels ? [Self.quotaUse(status)] : []),
-                    note: Self.note(on: name, in: reports) ?? status.certificateSecondsLeft.flatMap(Self.warning))
+                    note: Self.joined(lag, Self.note(on: name, in: reports) ?? status.certificateSecondsLeft.flatMap(Self.warning)))
             case .failure(let failure):
-                table.add([name, "\(report.endpoint)"], note: "\(report.presence.rawValue): \(failure.brief)")
+                table.add([name, "\(report.endpoint)"], note: Self.joined("\(report.presence.rawValue): \(failure.brief)", lag))
             }
         }
         let statuses = reports.compactMap(\.status)
         let details = Self.alarmLines(statuses, beside: health.verdict) + upgrade.lines + Self.archiveLines(statuses)
         return Printed(lines: table.lines + details + [""] + health.lines, code: code)
     }
+
+    /// Of a learner, according to the newest leader.
+    private static func lagMs(of name: String, in reports: [MemberReport]) -> UInt64? {
+        let leader = reports.compactMap(\.status).filter { $0.role == .leader }.max { $0.term < $1.term }
+        return leader?.learnerLags.first { $0.name == name }?.lagMs
+    }
+
+    private static func joined(_ notes: String?...) -> String { notes.compactMap(\.self).joined(separator: "; ") }
 
     /// What needs an operator. Members that say the same share a line.
     private static func alarmLines(_ statuses: [Wire.Status], beside verdict: ClusterHealth) -> [String] {
@@ -115,7 +126,7 @@ package struct ClusterPrinter: Sendable {
         return "its disk lost entries up to \(loss.through)\(loss.isRestored ? " (since recovered)" : ""): check it"
     }
 
-    private static func json(_ report: MemberReport) -> JSONText {
+    private static func json(_ report: MemberReport, lagMs: UInt64?) -> JSONText {
         var members: [(String, any JSONValue)] = [("name", report.name), ("address", "\(report.endpoint)")]
         switch report.answer {
         case .failure(let failure):
@@ -141,13 +152,20 @@ package struct ClusterPrinter: Sendable {
             if !status.obstacle.isEmpty { members.append(("obstacle", status.obstacle)) }
             if !status.rivals.isEmpty { members.append(("rivals", status.rivals)) }
             if !status.slowMembers.isEmpty { members.append(("slow_members", status.slowMembers.map(json))) }
+            if !status.wrongClocks.isEmpty { members.append(("wrong_clocks", status.wrongClocks.map(json))) }
+            if !status.lossyLinks.isEmpty { members.append(("lossy_links", status.lossyLinks.map(json))) }
             if !status.lostEntries.isEmpty { members.append(("lost_entries", status.lostEntries.map(json))) }
             if !status.objections.isEmpty {
                 members.append(("objections", status.objections.map { JSONText.of([("name", $0.name), ("reason", $0.reason)]) }))
             }
         }
+        if let lagMs { members.append(("lag_ms", lagMs)) }
         return .of(members)
     }
+
+    private static func json(_ clock: Wire.ClockOffset) -> JSONText { .of([("name", clock.name), ("offset_ms", Int(clock.offsetMs))]) }
+
+    private static func json(_ link: Wire.LossyLink) -> JSONText { .of([("sender", link.sender), ("receiver", link.receiver)]) }
 
     private static func json(_ slow: Wire.SlowMember) -> JSONText {
         .of([("name", slow.name), ("cause", slow.slowness.cause.rawValue), ("time_ms", slow.slowness.time.milliseconds)])
@@ -200,12 +218,15 @@ package struct ClusterPrinter: Sendable {
 
     func members(_ members: [Configuration.Member], unstarted: [Configuration.Reservation] = [], leader: String) -> Printed {
         let members = members.sorted { $0.name < $1.name }
+        let hasPriorities = members.contains { $0.priority > 0 }
         guard style != .json else {
             let list = members.map { member in
-                JSONText.of([
+                var fields: [(String, any JSONValue)] = [
                     ("name", member.name), ("address", member.address), ("id", "\(member.id)"), ("voter", member.isVoter),
                     ("standing", "\(member.standing)"), ("leader", member.name == leader),
-                ])
+                ]
+                if hasPriorities { fields.append(("priority", Int(member.priority))) }
+                return JSONText.of(fields)
             }
             guard !unstarted.isEmpty else { return Printed(line: JSONText.of([("members", list)]).text) }
             let reserved = unstarted.map {
@@ -213,10 +234,12 @@ package struct ClusterPrinter: Sendable {
             }
             return Printed(line: JSONText.of([("members", list), ("unstarted", reserved)]).text)
         }
-        var table = TextTable([("NAME", .left), ("ADDRESS", .left), ("ID", .left), ("VOTES", .left)])
+        var table = TextTable([
+            ("NAME", .left), ("ADDRESS", .left), ("ID", .left), ("VOTES", .left), (hasPriorities ? "PRIORITY" : "", .right),
+        ])
         for member in members {
             table.add(
-                [member.name, member.address, "\(member.id)", Self.votes(member.standing)],
+                [member.name, member.address, "\(member.id)", Self.votes(member.standing)] + (hasPriorities ? ["\(member.priority)"] : []),
                 note: member.name == leader ? "leader" : nil)
         }
         for place in unstarted { table.add([place.label, place.address, "\(place.id)", "no (not started)"], note: nil) }
@@ -231,16 +254,19 @@ package struct ClusterPrinter: Sendable {
         }
     }
 
-    /// The answer to add-server, remove-server, replace-server or transfer-leadership.
+    /// The answer to add-server, remove-server, replace-server, set-member or transfer-leadership.
     func change(_ response: Wire.ChangeResponse) -> Printed {
         let members = response.configuration?.configuration.members ?? []
         switch response.status {
         case .ok where style == .json:
             let list = members.map { JSONText.of([("name", $0.name), ("address", $0.address)]) }
-            return Printed(
-                line: JSONText.of([("leader", response.leaderHint), ("members", list)]).text)
+            var fields: [(String, any JSONValue)] = [("leader", response.leaderHint), ("members", list)]
+            if !response.message.isEmpty { fields.append(("message", response.message)) }
+            return Printed(line: JSONText.of(fields).text)
         case .ok:
-            return Printed(line: "OK")
+            var printed = Printed(line: "OK")
+            if !response.message.isEmpty { printed.errors = Self.sentences(Self.shown(response.message)).joined(separator: "\n") + "\n" }
+            return printed
         case .notLeader:
             let hint = response.leaderHint.isEmpty ? "no leader is known" : "the leader is at \(response.leaderHint)"
             return Printed(errors: "the member is not the leader: \(hint)\n", code: .clusterError)

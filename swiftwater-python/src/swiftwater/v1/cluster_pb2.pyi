@@ -103,6 +103,14 @@ class BackupResponse(_message.Message):
     total_keys: int
     def __init__(self, data: _Optional[bytes] = ..., keys: _Optional[int] = ..., total_keys: _Optional[int] = ..., index: _Optional[int] = ...) -> None: ...
 
+class ClockOffset(_message.Message):
+    __slots__ = ["name", "offset_ms"]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_MS_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    offset_ms: int
+    def __init__(self, name: _Optional[str] = ..., offset_ms: _Optional[int] = ...) -> None: ...
+
 class Configuration(_message.Message):
     __slots__ = ["index", "members", "reservations"]
     INDEX_FIELD_NUMBER: _ClassVar[int]
@@ -167,6 +175,14 @@ class History(_message.Message):
     bytes_in_use: int
     def __init__(self, age_ms: _Optional[int] = ..., bytes: _Optional[int] = ..., bytes_in_use: _Optional[int] = ...) -> None: ...
 
+class LearnerLag(_message.Message):
+    __slots__ = ["lag_ms", "name"]
+    LAG_MS_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    lag_ms: int
+    name: str
+    def __init__(self, name: _Optional[str] = ..., lag_ms: _Optional[int] = ...) -> None: ...
+
 class ListQuotasRequest(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
@@ -215,6 +231,14 @@ class LoggedLeases(_message.Message):
     ttl_ms: int
     type: LoggedLeases.Type
     def __init__(self, type: _Optional[_Union[LoggedLeases.Type, str]] = ..., ids: _Optional[_Iterable[int]] = ..., ttl_ms: _Optional[int] = ...) -> None: ...
+
+class LossyLink(_message.Message):
+    __slots__ = ["receiver", "sender"]
+    RECEIVER_FIELD_NUMBER: _ClassVar[int]
+    SENDER_FIELD_NUMBER: _ClassVar[int]
+    receiver: str
+    sender: str
+    def __init__(self, sender: _Optional[str] = ..., receiver: _Optional[str] = ...) -> None: ...
 
 class LostEntries(_message.Message):
     __slots__ = ["name", "restored", "through_index"]
@@ -412,6 +436,28 @@ class SetHistoryResponse(_message.Message):
     revision: int
     def __init__(self, revision: _Optional[int] = ..., compacted: _Optional[int] = ...) -> None: ...
 
+class SetMemberRequest(_message.Message):
+    __slots__ = ["name", "priority", "voter"]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    VOTER_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    priority: int
+    voter: bool
+    def __init__(self, name: _Optional[str] = ..., priority: _Optional[int] = ..., voter: bool = ...) -> None: ...
+
+class SetMemberResponse(_message.Message):
+    __slots__ = ["configuration", "leader_hint", "message", "status"]
+    CONFIGURATION_FIELD_NUMBER: _ClassVar[int]
+    LEADER_HINT_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    configuration: Configuration
+    leader_hint: str
+    message: str
+    status: ChangeStatus
+    def __init__(self, status: _Optional[_Union[ChangeStatus, str]] = ..., leader_hint: _Optional[str] = ..., configuration: _Optional[_Union[Configuration, _Mapping]] = ..., message: _Optional[str] = ...) -> None: ...
+
 class SetQuotaRequest(_message.Message):
     __slots__ = ["quota"]
     QUOTA_FIELD_NUMBER: _ClassVar[int]
@@ -437,7 +483,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ["address", "applied_index", "archive", "certificate_seconds_left", "cluster_id", "commit_index", "compacted_revision", "feature_level", "first_log_index", "health", "history", "last_log_index", "leader", "leader_address", "lost_entries", "member_id", "members", "name", "objections", "obstacle", "peer_address", "quota_bytes", "removed", "reservations", "revision", "rivals", "role", "slow_members", "store_bytes", "supported_feature_level", "term", "uptime_ms", "version"]
+    __slots__ = ["address", "applied_index", "archive", "certificate_seconds_left", "cluster_id", "commit_index", "compacted_revision", "feature_level", "first_log_index", "health", "history", "last_log_index", "leader", "leader_address", "learner_lags", "lossy_links", "lost_entries", "member_id", "members", "name", "objections", "obstacle", "peer_address", "quota_bytes", "removed", "reservations", "revision", "rivals", "role", "slow_members", "store_bytes", "supported_feature_level", "term", "uptime_ms", "version", "wrong_clocks"]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
     ARCHIVE_FIELD_NUMBER: _ClassVar[int]
@@ -452,6 +498,8 @@ class StatusResponse(_message.Message):
     LAST_LOG_INDEX_FIELD_NUMBER: _ClassVar[int]
     LEADER_ADDRESS_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
+    LEARNER_LAGS_FIELD_NUMBER: _ClassVar[int]
+    LOSSY_LINKS_FIELD_NUMBER: _ClassVar[int]
     LOST_ENTRIES_FIELD_NUMBER: _ClassVar[int]
     MEMBERS_FIELD_NUMBER: _ClassVar[int]
     MEMBER_ID_FIELD_NUMBER: _ClassVar[int]
@@ -471,6 +519,7 @@ class StatusResponse(_message.Message):
     TERM_FIELD_NUMBER: _ClassVar[int]
     UPTIME_MS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    WRONG_CLOCKS_FIELD_NUMBER: _ClassVar[int]
     address: str
     applied_index: int
     archive: ArchiveStatus
@@ -485,6 +534,8 @@ class StatusResponse(_message.Message):
     last_log_index: int
     leader: str
     leader_address: str
+    learner_lags: _containers.RepeatedCompositeFieldContainer[LearnerLag]
+    lossy_links: _containers.RepeatedCompositeFieldContainer[LossyLink]
     lost_entries: _containers.RepeatedCompositeFieldContainer[LostEntries]
     member_id: int
     members: _containers.RepeatedCompositeFieldContainer[Member]
@@ -504,7 +555,8 @@ class StatusResponse(_message.Message):
     term: int
     uptime_ms: int
     version: str
-    def __init__(self, role: _Optional[_Union[Role, str]] = ..., term: _Optional[int] = ..., leader: _Optional[str] = ..., last_log_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., name: _Optional[str] = ..., member_id: _Optional[int] = ..., cluster_id: _Optional[int] = ..., address: _Optional[str] = ..., first_log_index: _Optional[int] = ..., revision: _Optional[int] = ..., leader_address: _Optional[str] = ..., removed: bool = ..., lost_entries: _Optional[_Iterable[_Union[LostEntries, _Mapping]]] = ..., compacted_revision: _Optional[int] = ..., history: _Optional[_Union[History, _Mapping]] = ..., certificate_seconds_left: _Optional[int] = ..., objections: _Optional[_Iterable[_Union[Objection, _Mapping]]] = ..., feature_level: _Optional[int] = ..., supported_feature_level: _Optional[int] = ..., store_bytes: _Optional[int] = ..., quota_bytes: _Optional[int] = ..., reservations: _Optional[_Iterable[_Union[Reservation, _Mapping]]] = ..., peer_address: _Optional[str] = ..., archive: _Optional[_Union[ArchiveStatus, _Mapping]] = ..., obstacle: _Optional[str] = ..., rivals: _Optional[str] = ..., slow_members: _Optional[_Iterable[_Union[SlowMember, _Mapping]]] = ..., health: _Optional[_Union[Health, _Mapping]] = ...) -> None: ...
+    wrong_clocks: _containers.RepeatedCompositeFieldContainer[ClockOffset]
+    def __init__(self, role: _Optional[_Union[Role, str]] = ..., term: _Optional[int] = ..., leader: _Optional[str] = ..., last_log_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., name: _Optional[str] = ..., member_id: _Optional[int] = ..., cluster_id: _Optional[int] = ..., address: _Optional[str] = ..., first_log_index: _Optional[int] = ..., revision: _Optional[int] = ..., leader_address: _Optional[str] = ..., removed: bool = ..., lost_entries: _Optional[_Iterable[_Union[LostEntries, _Mapping]]] = ..., compacted_revision: _Optional[int] = ..., history: _Optional[_Union[History, _Mapping]] = ..., certificate_seconds_left: _Optional[int] = ..., objections: _Optional[_Iterable[_Union[Objection, _Mapping]]] = ..., feature_level: _Optional[int] = ..., supported_feature_level: _Optional[int] = ..., store_bytes: _Optional[int] = ..., quota_bytes: _Optional[int] = ..., reservations: _Optional[_Iterable[_Union[Reservation, _Mapping]]] = ..., peer_address: _Optional[str] = ..., archive: _Optional[_Union[ArchiveStatus, _Mapping]] = ..., obstacle: _Optional[str] = ..., rivals: _Optional[str] = ..., slow_members: _Optional[_Iterable[_Union[SlowMember, _Mapping]]] = ..., health: _Optional[_Union[Health, _Mapping]] = ..., wrong_clocks: _Optional[_Iterable[_Union[ClockOffset, _Mapping]]] = ..., lossy_links: _Optional[_Iterable[_Union[LossyLink, _Mapping]]] = ..., learner_lags: _Optional[_Iterable[_Union[LearnerLag, _Mapping]]] = ...) -> None: ...
 
 class TopRequest(_message.Message):
     __slots__ = ["seconds"]

@@ -34,6 +34,11 @@ class ClusterStub(object):
                 request_serializer=swiftwater_dot_v1_dot_cluster__pb2.RemoveServerRequest.SerializeToString,
                 response_deserializer=swiftwater_dot_v1_dot_cluster__pb2.RemoveServerResponse.FromString,
                 )
+        self.SetMember = channel.unary_unary(
+                '/swiftwater.v1.Cluster/SetMember',
+                request_serializer=swiftwater_dot_v1_dot_cluster__pb2.SetMemberRequest.SerializeToString,
+                response_deserializer=swiftwater_dot_v1_dot_cluster__pb2.SetMemberResponse.FromString,
+                )
         self.TransferLeadership = channel.unary_unary(
                 '/swiftwater.v1.Cluster/TransferLeadership',
                 request_serializer=swiftwater_dot_v1_dot_cluster__pb2.TransferLeadershipRequest.SerializeToString,
@@ -126,8 +131,17 @@ class ClusterServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def SetMember(self, request, context):
+        """Sets a member's priority, promotes a learner or demotes a voter (docs/operate/sites.md). A promotion ends when the member has
+        caught up and votes. Repeating a call changes nothing. FAILED_PRECONDITION if the leader runs 0.4.0 or earlier.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def TransferLeadership(self, request, context):
-        """Hands leadership to another voter that has the whole log (dissertation 3.10). No write is lost.
+        """Hands leadership to another voter that has the whole log (dissertation 3.10). No write is lost. A named member then leads for
+        five minutes, whatever the priorities.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -232,6 +246,11 @@ def add_ClusterServicer_to_server(servicer, server):
                     servicer.RemoveServer,
                     request_deserializer=swiftwater_dot_v1_dot_cluster__pb2.RemoveServerRequest.FromString,
                     response_serializer=swiftwater_dot_v1_dot_cluster__pb2.RemoveServerResponse.SerializeToString,
+            ),
+            'SetMember': grpc.unary_unary_rpc_method_handler(
+                    servicer.SetMember,
+                    request_deserializer=swiftwater_dot_v1_dot_cluster__pb2.SetMemberRequest.FromString,
+                    response_serializer=swiftwater_dot_v1_dot_cluster__pb2.SetMemberResponse.SerializeToString,
             ),
             'TransferLeadership': grpc.unary_unary_rpc_method_handler(
                     servicer.TransferLeadership,
@@ -363,6 +382,23 @@ class Cluster(object):
         return grpc.experimental.unary_unary(request, target, '/swiftwater.v1.Cluster/RemoveServer',
             swiftwater_dot_v1_dot_cluster__pb2.RemoveServerRequest.SerializeToString,
             swiftwater_dot_v1_dot_cluster__pb2.RemoveServerResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def SetMember(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/swiftwater.v1.Cluster/SetMember',
+            swiftwater_dot_v1_dot_cluster__pb2.SetMemberRequest.SerializeToString,
+            swiftwater_dot_v1_dot_cluster__pb2.SetMemberResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

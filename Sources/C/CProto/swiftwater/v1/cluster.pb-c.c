@@ -232,6 +232,141 @@ void   swiftwater__v1__status_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__status_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__clock_offset__init
+                     (Swiftwater__V1__ClockOffset         *message)
+{
+  static const Swiftwater__V1__ClockOffset init_value = SWIFTWATER__V1__CLOCK_OFFSET__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__clock_offset__get_packed_size
+                     (const Swiftwater__V1__ClockOffset *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__clock_offset__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__clock_offset__pack
+                     (const Swiftwater__V1__ClockOffset *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__clock_offset__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__clock_offset__pack_to_buffer
+                     (const Swiftwater__V1__ClockOffset *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__clock_offset__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ClockOffset *
+       swiftwater__v1__clock_offset__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ClockOffset *)
+     protobuf_c_message_unpack (&swiftwater__v1__clock_offset__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__clock_offset__free_unpacked
+                     (Swiftwater__V1__ClockOffset *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__clock_offset__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__lossy_link__init
+                     (Swiftwater__V1__LossyLink         *message)
+{
+  static const Swiftwater__V1__LossyLink init_value = SWIFTWATER__V1__LOSSY_LINK__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__lossy_link__get_packed_size
+                     (const Swiftwater__V1__LossyLink *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__lossy_link__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__lossy_link__pack
+                     (const Swiftwater__V1__LossyLink *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__lossy_link__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__lossy_link__pack_to_buffer
+                     (const Swiftwater__V1__LossyLink *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__lossy_link__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__LossyLink *
+       swiftwater__v1__lossy_link__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__LossyLink *)
+     protobuf_c_message_unpack (&swiftwater__v1__lossy_link__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__lossy_link__free_unpacked
+                     (Swiftwater__V1__LossyLink *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__lossy_link__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__learner_lag__init
+                     (Swiftwater__V1__LearnerLag         *message)
+{
+  static const Swiftwater__V1__LearnerLag init_value = SWIFTWATER__V1__LEARNER_LAG__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__learner_lag__get_packed_size
+                     (const Swiftwater__V1__LearnerLag *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__learner_lag__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__learner_lag__pack
+                     (const Swiftwater__V1__LearnerLag *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__learner_lag__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__learner_lag__pack_to_buffer
+                     (const Swiftwater__V1__LearnerLag *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__learner_lag__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__LearnerLag *
+       swiftwater__v1__learner_lag__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__LearnerLag *)
+     protobuf_c_message_unpack (&swiftwater__v1__learner_lag__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__learner_lag__free_unpacked
+                     (Swiftwater__V1__LearnerLag *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__learner_lag__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__health__init
                      (Swiftwater__V1__Health         *message)
 {
@@ -1130,6 +1265,96 @@ void   swiftwater__v1__remove_server_response__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &swiftwater__v1__remove_server_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__set_member_request__init
+                     (Swiftwater__V1__SetMemberRequest         *message)
+{
+  static const Swiftwater__V1__SetMemberRequest init_value = SWIFTWATER__V1__SET_MEMBER_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__set_member_request__get_packed_size
+                     (const Swiftwater__V1__SetMemberRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_member_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__set_member_request__pack
+                     (const Swiftwater__V1__SetMemberRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_member_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__set_member_request__pack_to_buffer
+                     (const Swiftwater__V1__SetMemberRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_member_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__SetMemberRequest *
+       swiftwater__v1__set_member_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__SetMemberRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__set_member_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__set_member_request__free_unpacked
+                     (Swiftwater__V1__SetMemberRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__set_member_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__set_member_response__init
+                     (Swiftwater__V1__SetMemberResponse         *message)
+{
+  static const Swiftwater__V1__SetMemberResponse init_value = SWIFTWATER__V1__SET_MEMBER_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__set_member_response__get_packed_size
+                     (const Swiftwater__V1__SetMemberResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_member_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__set_member_response__pack
+                     (const Swiftwater__V1__SetMemberResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_member_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__set_member_response__pack_to_buffer
+                     (const Swiftwater__V1__SetMemberResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_member_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__SetMemberResponse *
+       swiftwater__v1__set_member_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__SetMemberResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__set_member_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__set_member_response__free_unpacked
+                     (Swiftwater__V1__SetMemberResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__set_member_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   swiftwater__v1__transfer_leadership_request__init
@@ -2346,7 +2571,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[33] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[36] =
 {
   {
     "role",
@@ -2744,6 +2969,42 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "wrong_clocks",
+    35,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__StatusResponse, n_wrong_clocks),
+    offsetof(Swiftwater__V1__StatusResponse, wrong_clocks),
+    &swiftwater__v1__clock_offset__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lossy_links",
+    36,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__StatusResponse, n_lossy_links),
+    offsetof(Swiftwater__V1__StatusResponse, lossy_links),
+    &swiftwater__v1__lossy_link__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "learner_lags",
+    37,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__StatusResponse, n_learner_lags),
+    offsetof(Swiftwater__V1__StatusResponse, learner_lags),
+    &swiftwater__v1__learner_lag__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = address */
@@ -2760,6 +3021,8 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   3,   /* field[3] = last_log_index */
   2,   /* field[2] = leader */
   15,   /* field[15] = leader_address */
+  35,   /* field[35] = learner_lags */
+  34,   /* field[34] = lossy_links */
   17,   /* field[17] = lost_entries */
   10,   /* field[10] = member_id */
   6,   /* field[6] = members */
@@ -2779,12 +3042,13 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   1,   /* field[1] = term */
   8,   /* field[8] = uptime_ms */
   7,   /* field[7] = version */
+  33,   /* field[33] = wrong_clocks */
 };
 static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 33 }
+  { 0, 36 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -2794,11 +3058,164 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  33,
+  36,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
   2,  swiftwater__v1__status_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__status_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__clock_offset__field_descriptors[2] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ClockOffset, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "offset_ms",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ClockOffset, offset_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__clock_offset__field_indices_by_name[] = {
+  0,   /* field[0] = name */
+  1,   /* field[1] = offset_ms */
+};
+static const ProtobufCIntRange swiftwater__v1__clock_offset__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__clock_offset__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ClockOffset",
+  "ClockOffset",
+  "Swiftwater__V1__ClockOffset",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ClockOffset),
+  2,
+  swiftwater__v1__clock_offset__field_descriptors,
+  swiftwater__v1__clock_offset__field_indices_by_name,
+  1,  swiftwater__v1__clock_offset__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__clock_offset__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__lossy_link__field_descriptors[2] =
+{
+  {
+    "sender",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LossyLink, sender),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "receiver",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LossyLink, receiver),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__lossy_link__field_indices_by_name[] = {
+  1,   /* field[1] = receiver */
+  0,   /* field[0] = sender */
+};
+static const ProtobufCIntRange swiftwater__v1__lossy_link__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__lossy_link__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.LossyLink",
+  "LossyLink",
+  "Swiftwater__V1__LossyLink",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__LossyLink),
+  2,
+  swiftwater__v1__lossy_link__field_descriptors,
+  swiftwater__v1__lossy_link__field_indices_by_name,
+  1,  swiftwater__v1__lossy_link__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__lossy_link__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__learner_lag__field_descriptors[2] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LearnerLag, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lag_ms",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LearnerLag, lag_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__learner_lag__field_indices_by_name[] = {
+  1,   /* field[1] = lag_ms */
+  0,   /* field[0] = name */
+};
+static const ProtobufCIntRange swiftwater__v1__learner_lag__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__learner_lag__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.LearnerLag",
+  "LearnerLag",
+  "Swiftwater__V1__LearnerLag",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__LearnerLag),
+  2,
+  swiftwater__v1__learner_lag__field_descriptors,
+  swiftwater__v1__learner_lag__field_indices_by_name,
+  1,  swiftwater__v1__learner_lag__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__learner_lag__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__health__field_descriptors[5] =
@@ -4179,6 +4596,147 @@ const ProtobufCMessageDescriptor swiftwater__v1__remove_server_response__descrip
   swiftwater__v1__remove_server_response__field_indices_by_name,
   1,  swiftwater__v1__remove_server_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__remove_server_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__set_member_request__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__SetMemberRequest, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "priority",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Swiftwater__V1__SetMemberRequest, setting_case),
+    offsetof(Swiftwater__V1__SetMemberRequest, priority),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "voter",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    offsetof(Swiftwater__V1__SetMemberRequest, setting_case),
+    offsetof(Swiftwater__V1__SetMemberRequest, voter),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__set_member_request__field_indices_by_name[] = {
+  0,   /* field[0] = name */
+  1,   /* field[1] = priority */
+  2,   /* field[2] = voter */
+};
+static const ProtobufCIntRange swiftwater__v1__set_member_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__set_member_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.SetMemberRequest",
+  "SetMemberRequest",
+  "Swiftwater__V1__SetMemberRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__SetMemberRequest),
+  3,
+  swiftwater__v1__set_member_request__field_descriptors,
+  swiftwater__v1__set_member_request__field_indices_by_name,
+  1,  swiftwater__v1__set_member_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__set_member_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__set_member_response__field_descriptors[4] =
+{
+  {
+    "status",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__SetMemberResponse, status),
+    &swiftwater__v1__change_status__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "leader_hint",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__SetMemberResponse, leader_hint),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "configuration",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__SetMemberResponse, configuration),
+    &swiftwater__v1__configuration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "message",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__SetMemberResponse, message),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__set_member_response__field_indices_by_name[] = {
+  2,   /* field[2] = configuration */
+  1,   /* field[1] = leader_hint */
+  3,   /* field[3] = message */
+  0,   /* field[0] = status */
+};
+static const ProtobufCIntRange swiftwater__v1__set_member_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__set_member_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.SetMemberResponse",
+  "SetMemberResponse",
+  "Swiftwater__V1__SetMemberResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__SetMemberResponse),
+  4,
+  swiftwater__v1__set_member_response__field_descriptors,
+  swiftwater__v1__set_member_response__field_indices_by_name,
+  1,  swiftwater__v1__set_member_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__set_member_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__transfer_leadership_request__field_descriptors[2] =

@@ -21,6 +21,9 @@ typedef struct Swiftwater__V1__Reservation Swiftwater__V1__Reservation;
 typedef struct Swiftwater__V1__Configuration Swiftwater__V1__Configuration;
 typedef struct Swiftwater__V1__StatusRequest Swiftwater__V1__StatusRequest;
 typedef struct Swiftwater__V1__StatusResponse Swiftwater__V1__StatusResponse;
+typedef struct Swiftwater__V1__ClockOffset Swiftwater__V1__ClockOffset;
+typedef struct Swiftwater__V1__LossyLink Swiftwater__V1__LossyLink;
+typedef struct Swiftwater__V1__LearnerLag Swiftwater__V1__LearnerLag;
 typedef struct Swiftwater__V1__Health Swiftwater__V1__Health;
 typedef struct Swiftwater__V1__EventsRequest Swiftwater__V1__EventsRequest;
 typedef struct Swiftwater__V1__EventsResponse Swiftwater__V1__EventsResponse;
@@ -41,6 +44,8 @@ typedef struct Swiftwater__V1__AddServerRequest Swiftwater__V1__AddServerRequest
 typedef struct Swiftwater__V1__AddServerResponse Swiftwater__V1__AddServerResponse;
 typedef struct Swiftwater__V1__RemoveServerRequest Swiftwater__V1__RemoveServerRequest;
 typedef struct Swiftwater__V1__RemoveServerResponse Swiftwater__V1__RemoveServerResponse;
+typedef struct Swiftwater__V1__SetMemberRequest Swiftwater__V1__SetMemberRequest;
+typedef struct Swiftwater__V1__SetMemberResponse Swiftwater__V1__SetMemberResponse;
 typedef struct Swiftwater__V1__TransferLeadershipRequest Swiftwater__V1__TransferLeadershipRequest;
 typedef struct Swiftwater__V1__TransferLeadershipResponse Swiftwater__V1__TransferLeadershipResponse;
 typedef struct Swiftwater__V1__OpenSessionRequest Swiftwater__V1__OpenSessionRequest;
@@ -234,7 +239,7 @@ struct  Swiftwater__V1__Member
   protobuf_c_boolean voter;
   Swiftwater__V1__Standing standing;
   /*
-   * Who should rather lead: a leader hands over to a voter with a higher one. At most 255.
+   * The healthy voter with the highest priority leads. 0 to 255; see SetMember.
    */
   uint32_t priority;
   /*
@@ -426,10 +431,73 @@ struct  Swiftwater__V1__StatusResponse
    * Absent from 0.3.0 and earlier.
    */
   Swiftwater__V1__Health *health;
+  /*
+   * Members whose wall clocks differ from the others' by more than 5 seconds. Only the leader names them.
+   */
+  size_t n_wrong_clocks;
+  Swiftwater__V1__ClockOffset **wrong_clocks;
+  /*
+   * Links of the member that answers that carry small messages, but no large ones.
+   */
+  size_t n_lossy_links;
+  Swiftwater__V1__LossyLink **lossy_links;
+  /*
+   * One for each member that does not vote. Only the leader reports them.
+   */
+  size_t n_learner_lags;
+  Swiftwater__V1__LearnerLag **learner_lags;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL}, 0,NULL, NULL }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL}, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL }
+
+
+struct  Swiftwater__V1__ClockOffset
+{
+  ProtobufCMessage base;
+  /*
+   * The member's name.
+   */
+  ProtobufCBinaryData name;
+  /*
+   * Its wall clock minus the median of all members' clocks.
+   */
+  int64_t offset_ms;
+};
+#define SWIFTWATER__V1__CLOCK_OFFSET__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__clock_offset__descriptor) \
+    , {0,NULL}, 0 }
+
+
+struct  Swiftwater__V1__LossyLink
+{
+  ProtobufCMessage base;
+  /*
+   * The members' names.
+   */
+  ProtobufCBinaryData sender;
+  ProtobufCBinaryData receiver;
+};
+#define SWIFTWATER__V1__LOSSY_LINK__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__lossy_link__descriptor) \
+    , {0,NULL}, {0,NULL} }
+
+
+struct  Swiftwater__V1__LearnerLag
+{
+  ProtobufCMessage base;
+  /*
+   * The member's name.
+   */
+  ProtobufCBinaryData name;
+  /*
+   * The age of the oldest committed entry that it lacks; 0 if it has all.
+   */
+  uint64_t lag_ms;
+};
+#define SWIFTWATER__V1__LEARNER_LAG__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__learner_lag__descriptor) \
+    , {0,NULL}, 0 }
 
 
 /*
@@ -861,6 +929,53 @@ struct  Swiftwater__V1__RemoveServerResponse
     , SWIFTWATER__V1__CHANGE_STATUS__CHANGE_STATUS_UNSPECIFIED, {0,NULL}, NULL, {0,NULL} }
 
 
+typedef enum {
+  SWIFTWATER__V1__SET_MEMBER_REQUEST__SETTING__NOT_SET = 0,
+  SWIFTWATER__V1__SET_MEMBER_REQUEST__SETTING_PRIORITY = 2,
+  SWIFTWATER__V1__SET_MEMBER_REQUEST__SETTING_VOTER = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__SET_MEMBER_REQUEST__SETTING__CASE)
+} Swiftwater__V1__SetMemberRequest__SettingCase;
+
+struct  Swiftwater__V1__SetMemberRequest
+{
+  ProtobufCMessage base;
+  /*
+   * Required.
+   */
+  ProtobufCBinaryData name;
+  Swiftwater__V1__SetMemberRequest__SettingCase setting_case;
+  union {
+    /*
+     * 0 to 255.
+     */
+    uint32_t priority;
+    /*
+     * True promotes a learner. False demotes a voter, unless a majority of the remaining voters is unreachable.
+     */
+    protobuf_c_boolean voter;
+  };
+};
+#define SWIFTWATER__V1__SET_MEMBER_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__set_member_request__descriptor) \
+    , {0,NULL}, SWIFTWATER__V1__SET_MEMBER_REQUEST__SETTING__NOT_SET, {0} }
+
+
+struct  Swiftwater__V1__SetMemberResponse
+{
+  ProtobufCMessage base;
+  Swiftwater__V1__ChangeStatus status;
+  ProtobufCBinaryData leader_hint;
+  Swiftwater__V1__Configuration *configuration;
+  /*
+   * For people; empty when all is well.
+   */
+  ProtobufCBinaryData message;
+};
+#define SWIFTWATER__V1__SET_MEMBER_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__set_member_response__descriptor) \
+    , SWIFTWATER__V1__CHANGE_STATUS__CHANGE_STATUS_UNSPECIFIED, {0,NULL}, NULL, {0,NULL} }
+
+
 struct  Swiftwater__V1__TransferLeadershipRequest
 {
   ProtobufCMessage base;
@@ -885,7 +1000,7 @@ struct  Swiftwater__V1__TransferLeadershipResponse
   ProtobufCBinaryData leader_hint;
   Swiftwater__V1__Configuration *configuration;
   /*
-   * For people; empty when all is well.
+   * For people. After a success it is empty, unless another voter has a higher priority and will take leadership back.
    */
   ProtobufCBinaryData message;
 };
@@ -1319,6 +1434,63 @@ Swiftwater__V1__StatusResponse *
 void   swiftwater__v1__status_response__free_unpacked
                      (Swiftwater__V1__StatusResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ClockOffset methods */
+void   swiftwater__v1__clock_offset__init
+                     (Swiftwater__V1__ClockOffset         *message);
+size_t swiftwater__v1__clock_offset__get_packed_size
+                     (const Swiftwater__V1__ClockOffset   *message);
+size_t swiftwater__v1__clock_offset__pack
+                     (const Swiftwater__V1__ClockOffset   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__clock_offset__pack_to_buffer
+                     (const Swiftwater__V1__ClockOffset   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ClockOffset *
+       swiftwater__v1__clock_offset__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__clock_offset__free_unpacked
+                     (Swiftwater__V1__ClockOffset *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__LossyLink methods */
+void   swiftwater__v1__lossy_link__init
+                     (Swiftwater__V1__LossyLink         *message);
+size_t swiftwater__v1__lossy_link__get_packed_size
+                     (const Swiftwater__V1__LossyLink   *message);
+size_t swiftwater__v1__lossy_link__pack
+                     (const Swiftwater__V1__LossyLink   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__lossy_link__pack_to_buffer
+                     (const Swiftwater__V1__LossyLink   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__LossyLink *
+       swiftwater__v1__lossy_link__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__lossy_link__free_unpacked
+                     (Swiftwater__V1__LossyLink *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__LearnerLag methods */
+void   swiftwater__v1__learner_lag__init
+                     (Swiftwater__V1__LearnerLag         *message);
+size_t swiftwater__v1__learner_lag__get_packed_size
+                     (const Swiftwater__V1__LearnerLag   *message);
+size_t swiftwater__v1__learner_lag__pack
+                     (const Swiftwater__V1__LearnerLag   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__learner_lag__pack_to_buffer
+                     (const Swiftwater__V1__LearnerLag   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__LearnerLag *
+       swiftwater__v1__learner_lag__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__learner_lag__free_unpacked
+                     (Swiftwater__V1__LearnerLag *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__Health methods */
 void   swiftwater__v1__health__init
                      (Swiftwater__V1__Health         *message);
@@ -1698,6 +1870,44 @@ Swiftwater__V1__RemoveServerResponse *
                       const uint8_t       *data);
 void   swiftwater__v1__remove_server_response__free_unpacked
                      (Swiftwater__V1__RemoveServerResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__SetMemberRequest methods */
+void   swiftwater__v1__set_member_request__init
+                     (Swiftwater__V1__SetMemberRequest         *message);
+size_t swiftwater__v1__set_member_request__get_packed_size
+                     (const Swiftwater__V1__SetMemberRequest   *message);
+size_t swiftwater__v1__set_member_request__pack
+                     (const Swiftwater__V1__SetMemberRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__set_member_request__pack_to_buffer
+                     (const Swiftwater__V1__SetMemberRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__SetMemberRequest *
+       swiftwater__v1__set_member_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__set_member_request__free_unpacked
+                     (Swiftwater__V1__SetMemberRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__SetMemberResponse methods */
+void   swiftwater__v1__set_member_response__init
+                     (Swiftwater__V1__SetMemberResponse         *message);
+size_t swiftwater__v1__set_member_response__get_packed_size
+                     (const Swiftwater__V1__SetMemberResponse   *message);
+size_t swiftwater__v1__set_member_response__pack
+                     (const Swiftwater__V1__SetMemberResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__set_member_response__pack_to_buffer
+                     (const Swiftwater__V1__SetMemberResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__SetMemberResponse *
+       swiftwater__v1__set_member_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__set_member_response__free_unpacked
+                     (Swiftwater__V1__SetMemberResponse *message,
                       ProtobufCAllocator *allocator);
 /* Swiftwater__V1__TransferLeadershipRequest methods */
 void   swiftwater__v1__transfer_leadership_request__init
@@ -2096,6 +2306,15 @@ typedef void (*Swiftwater__V1__StatusRequest_Closure)
 typedef void (*Swiftwater__V1__StatusResponse_Closure)
                  (const Swiftwater__V1__StatusResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__ClockOffset_Closure)
+                 (const Swiftwater__V1__ClockOffset *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__LossyLink_Closure)
+                 (const Swiftwater__V1__LossyLink *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__LearnerLag_Closure)
+                 (const Swiftwater__V1__LearnerLag *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__Health_Closure)
                  (const Swiftwater__V1__Health *message,
                   void *closure_data);
@@ -2155,6 +2374,12 @@ typedef void (*Swiftwater__V1__RemoveServerRequest_Closure)
                   void *closure_data);
 typedef void (*Swiftwater__V1__RemoveServerResponse_Closure)
                  (const Swiftwater__V1__RemoveServerResponse *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__SetMemberRequest_Closure)
+                 (const Swiftwater__V1__SetMemberRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__SetMemberResponse_Closure)
+                 (const Swiftwater__V1__SetMemberResponse *message,
                   void *closure_data);
 typedef void (*Swiftwater__V1__TransferLeadershipRequest_Closure)
                  (const Swiftwater__V1__TransferLeadershipRequest *message,
@@ -2232,6 +2457,9 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__reservation__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__configuration__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__clock_offset__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__lossy_link__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__learner_lag__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__health__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__events_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__events_response__descriptor;
@@ -2253,6 +2481,8 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__add_server_request__desc
 extern const ProtobufCMessageDescriptor swiftwater__v1__add_server_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__remove_server_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__remove_server_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__set_member_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__set_member_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__transfer_leadership_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__transfer_leadership_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__open_session_request__descriptor;
