@@ -129,10 +129,23 @@ extension Random {
         }
     }
 
+    mutating func setMember(_ codec: Wire.Codec) -> Sample {
+        let name = "n" + text()
+        let setting: Wire.MemberSetting = pick([.priority(0), .priority(255), .voter(true), .voter(false)])
+        var fields: [String: Any] = ["name": name]
+        switch setting {
+        case .priority(let priority): fields["priority"] = Int(priority)
+        case .voter(let isVoter): fields["voter"] = isVoter
+        }
+        return Sample("SetMemberRequest", codec.encodeSetMember(name: name, to: setting), fields) { bytes in
+            try decoding(bytes, codec.decodeSetMember) == (name, setting)
+        }
+    }
+
     mutating func changeResponse(_ codec: Wire.Codec) -> Sample {
         let change = Wire.ChangeResponse(
             status: pick([.ok, .notLeader, .timeout]), leaderHint: text(), configuration: logged(), message: text())
-        let type = pick(["AddServerResponse", "RemoveServerResponse", "TransferLeadershipResponse"])
+        let type = pick(["AddServerResponse", "RemoveServerResponse", "SetMemberResponse", "TransferLeadershipResponse"])
         let fields: [String: Any] = [
             "status": change.status.rawValue, "leader_hint": change.leaderHint, "message": change.message,
         ]

@@ -292,7 +292,7 @@ extension Random {
         for _ in 0..<4 { samples.append(leaseMessage(codec)) }
         for _ in 0..<2 { samples += [mirrorMessage(codec), authMessage(codec)] }
         samples += [status(codec), requestLog(codec), logRecord(codec), logRecord(codec)]
-        samples += [change(codec), changeResponse(codec), session(codec), backupPiece(codec), empty(codec)]
+        samples += [change(codec), setMember(codec), changeResponse(codec), session(codec), backupPiece(codec), empty(codec)]
         samples += [hello(codec), timeoutNowResponse(codec), propose(codec), proposeResponse(codec)]
         samples += [compaction(codec), compacted(codec, "CompactResponse")]
         samples += [historyChange(codec), compacted(codec, "SetHistoryResponse")]

@@ -38,6 +38,7 @@ def test_the_preferred_member_leads_and_a_transfer_away_from_it_says_how_to_last
 
     done = cluster.try_cli("transfer-leadership", other.name, status=0)
     assert done.stdout == "OK\n" and f"{other.name} leads for only 5 minutes" in done.stderr
+    assert "already leads, but" in cluster.json("transfer-leadership", other.name)["message"]
     cluster.cli(*done.stderr.split(": swiftwater ")[1].split())
     assert listed(cluster, "priority")[other.name] == 7
     assert cluster.try_cli("transfer-leadership", other.name, status=0).stderr == ""

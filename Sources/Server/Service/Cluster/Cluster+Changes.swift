@@ -71,23 +71,25 @@ extension Cluster {
         let target = configuration[name: request.name]?.id
         guard target != nil || request.name.isEmpty else { return call.fail(unknownMember(request.name)) }
         if let failure = wrongAddress(in: request) { return call.fail(failure) }
-        guard target != memberID else { return then(response(.ok, to: call)) }
+        guard target != memberID else {
+            return then(response(.ok, priorityNotice(on: request.name, "already leads, but may hand over at any time"), to: call))
+        }
         if target != nil { call.visit?.note("hand leadership to \(request.name)") }
         let waiter = waiter(call) { [self] response in
             var response = response
-            if response.status == .ok { response.message = priorityNotice(forTransferTo: request.name) ?? "" }
+            if response.status == .ok { response.message = priorityNotice(on: request.name, "leads for only 5 minutes") }
             then(response)
         }
         call.store.requests.submit(.transferLeadership(to: target), for: call, waiter)
     }
 
-    /// Tells the operator that the priorities will undo a transfer. Nil if they will not.
-    private func priorityNotice(forTransferTo name: String) -> String? {
+    /// Tells the operator that the priorities will undo a transfer. Empty if they will not.
+    private func priorityNotice(on name: String, _ outlook: String) -> String {
         guard let target = configuration[name: name],
             let preferred = configuration.members.filter(\.isVoter).max(by: { $0.priority < $1.priority }),
             preferred.priority > target.priority
-        else { return nil }
-        return "\(name) leads for only 5 minutes, because \(preferred.name) has a higher priority. "
+        else { return "" }
+        return "\(name) \(outlook), because \(preferred.name) has a higher priority. "
             + "To make the transfer last: swiftwater set-member \(name) --priority \(preferred.priority)"
     }
 
