@@ -209,6 +209,7 @@ public final class Telemetry {
             }
             return peer
         }
+        report.clockOffsets = store.cluster.clockOffsets
         report.httpAddress = engine.node.httpAddress
         return report
     }

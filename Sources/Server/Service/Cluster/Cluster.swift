@@ -132,9 +132,19 @@ public final class Cluster {
         status.objections = engine.node.objections.map(Wire.Objection.init)
         (status.obstacle, status.rivals) = (engine.obstacle ?? "", engine.starter.start.rivals ?? "")
         status.slowMembers = engine.node.replica.slowMembers.map { Wire.SlowMember(name: engine.name(of: $0), slowness: $1) }
+        status.wrongClocks = clockOffsets.filter { $0.offsetMs.magnitude > Replica.clockToleranceMs }
+        status.lossyLinks = engine.node.lossyLinks.map { Wire.LossyLink(sender: engine.name(of: $0), receiver: engine.name(of: $1)) }
+        status.learnerLags = view.configuration.members.filter { !$0.isVoter }.compactMap { learner in
+            engine.node.replica.lag(of: learner.id).map { Wire.LearnerLag(name: learner.name, lagMs: $0.milliseconds) }
+        }
         status.archive = archiveStatus()
         status.health = health(given: status, view)
         return status
+    }
+
+    /// Empty unless this member leads.
+    var clockOffsets: [Wire.ClockOffset] {
+        engine.node.replica.clockOffsets.map { Wire.ClockOffset(name: engine.name(of: $0), offsetMs: $1) }
     }
 
     /// The revision that this member had applied at that time; nil if it does not remember.

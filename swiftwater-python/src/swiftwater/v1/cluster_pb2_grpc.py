@@ -140,8 +140,8 @@ class ClusterServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def TransferLeadership(self, request, context):
-        """Hands leadership to another voter that has the whole log (dissertation 3.10). No write is lost. A named member then leads for
-        five minutes, whatever the priorities.
+        """Hands leadership to another voter that has the whole log (dissertation 3.10). No write is lost. A named member that takes over
+        leads for five minutes, whatever the priorities.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
