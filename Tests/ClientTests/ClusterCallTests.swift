@@ -231,6 +231,20 @@ struct ClusterCallTests {
         await client.close()
     }
 
+    @Test("setMember is repeated after a change of leader, and stays in doubt unless that succeeds")
+    func setMemberAcrossHandover() async throws {
+        let member = try await FakeMember()
+        defer { member.stop() }
+        let client = Client.of([member])
+        let lost = FakeMember.Reply.appliedThen(Status(.unknown, "leadership lost"))
+        member.next(lost)
+        #expect(try await client.setMember(name: "n2", to: .voter(true)).status == .ok)
+        member.next(lost, .failure(Status(.failedPrecondition, "refused"), notApplied: true))
+        let error = await #expect(throws: ClientError.self) { try await client.setMember(name: "n2", to: .voter(true)) }
+        #expect(error?.outcomeIsUnknown == true)
+        await client.close()
+    }
+
     @Test("A member that does not lead sends a change of servers on to the leader, and the client follows")
     func leaderHint() async throws {
         let members = try await cluster(2)

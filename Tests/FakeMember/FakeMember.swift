@@ -127,6 +127,7 @@ public final class FakeMember: @unchecked Sendable {
             try encode(store.apply(try codec.decodeHistoryChange(message).encode(), kind: .historyLimits))
         }
         unary(Wire.Path.clusterStatus) { [unowned self] _, _ in codec.encode(status.withLock { $0 }) }
+        unary(Wire.Path.clusterSetMember) { [unowned self] _, _ in codec.encode(Wire.ChangeResponse(status: .ok)) }
         unary(Wire.Path.clusterTransferLeadership) { [unowned self] _, _ in
             let leader = status.withLock { $0.leaderAddress }
             return codec.encode(Wire.ChangeResponse(status: leads ? .ok : .notLeader, leaderHint: leader))

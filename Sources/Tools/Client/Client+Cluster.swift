@@ -162,8 +162,16 @@ extension Client {
 
     /// Sets a member's priority, promotes a learner or demotes a voter. A promotion returns once the member has caught up and votes.
     public func setMember(name: String, to setting: Wire.MemberSetting) async throws(ClientError) -> Wire.ChangeResponse {
-        try await change(
-            MethodPath(Wire.Path.clusterSetMember), codec.encodeSetMember(name: name, to: setting), timeout: options.changeTimeout)
+        let path = MethodPath(Wire.Path.clusterSetMember)
+        let request = codec.encodeSetMember(name: name, to: setting)
+        let deadline = loop.now + options.changeTimeout
+        do { return try await change(path, request, timeout: options.changeTimeout) } catch {
+            // An earlier change of priorities may move the leader meanwhile. Repeating a setting is harmless.
+            guard case .outcomeUnknown(let status) = error.kind, status.code == .unknown,
+                let repeated = try? await change(path, request, timeout: deadline - loop.now), repeated.status == .ok
+            else { throw error }
+            return repeated
+        }
     }
 
     /// Puts the member that runs at `address` in the place of a lost one: lets it in, and when it votes, lets the other go.
