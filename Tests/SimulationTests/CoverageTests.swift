@@ -81,7 +81,8 @@ struct CoverageTests {
             let features = [
                 plan.hasArchive, plan.hasLittleMemory, plan.mixesTimeouts, plan.copiesOnWrite, plan.syncsTake != nil, plan.oldLevel != nil,
                 plan.parameters.savesWakeups, plan.replicaLimits.installBytes == 4 << 10, plan.parameters.maxUnappliedBytes == 1 << 10,
-                plan.members == 1, plan.faults.contains { $0.fault.kind == .hang },
+                plan.members == 1, plan.faults.contains { $0.fault.kind == .hang }, plan.hasPriorities,
+                plan.faults.contains { $0.fault.kind == .losesLarge }, plan.faults.contains { $0.fault.kind == .moveAddresses },
             ].enumerated().map { 2 * $0 + ($1 ? 1 : 0) }
             count = features.count
             for first in features { for second in features where first < second { seen.insert([first, second]) } }

@@ -66,10 +66,11 @@ extension Random {
             )
         case 2:
             let prevLogIndex = Index(number())
-            let body = AppendEntries(
+            var body = AppendEntries(
                 prevLogIndex: prevLogIndex, prevLogTerm: Term(number()), entries: entries(after: prevLogIndex),
                 leaderCommit: Index(number()), round: number(),
                 silence: bool() ? nil : .milliseconds(UInt64(below(1 << 40))))
+            body.asksForProbe = bool()
             let silence = body.silence.map { ["silence_ms": json($0.milliseconds)] } ?? [:]
             return (
                 "AppendEntriesRequest", .appendEntries(body),
@@ -78,7 +79,7 @@ extension Random {
                     [
                         "prev_log_index": json(body.prevLogIndex.rawValue), "prev_log_term": json(body.prevLogTerm.rawValue),
                         "entries": body.entries.map { json($0) }, "leader_commit": json(body.leaderCommit.rawValue),
-                        "round": json(body.round),
+                        "round": json(body.round), "asks_for_probe": body.asksForProbe,
                     ])
             )
         case 3:
@@ -104,16 +105,17 @@ extension Random {
     private mutating func appendEntriesReply() -> (String, Message.Body, [String: Any]) {
         let (a, b, c) = (number(), number(), number())
         let success = bool()
-        let body = AppendEntriesReply(
+        var body = AppendEntriesReply(
             result: success
                 ? .success(matchIndex: Index(a))
                 : .conflict(prevLogIndex: Index(a), conflictTerm: Term(b), conflictIndex: Index(c)),
             lastLogIndex: Index(number()), round: number(), silence: .milliseconds(UInt64(below(1 << 40))),
             isDiskFull: bool(), isShortOfMemory: success,
             backpressure: success ? Backpressure(bytesPerSecond: 77, sparesRecentHistory: bool()) : nil)
-        let outcome =
+        if success { body.clocks = ClockReading(wallMs: b | 1, logMs: c | 1) }
+        let outcome: [String: Any] =
             success
-            ? ["success": true, "match_index": json(a)]
+            ? ["success": true, "match_index": json(a), "clocks": ["wall_ms": json(b | 1), "log_ms": json(c | 1)]]
             : ["prev_log_index": json(a), "conflict_term": json(b), "conflict_index": json(c)]
         return (
             "AppendEntriesResponse", .appendEntriesReply(body),

@@ -1,4 +1,4 @@
-"""Networks that change bytes, or drop idle connections."""
+"""Networks that change bytes, lead to the wrong member, lose large packets, or drop idle connections."""
 
 import contextlib
 import json
@@ -13,16 +13,20 @@ import pytest
 from etcd_rig import leader
 from expect import eventually
 
-pytestmark = pytest.mark.suite(seconds=10, io_threads=(0, 2))
+pytestmark = pytest.mark.suite(seconds=35, io_threads=(0, 2))
 
 
-def listen_behind_relay(etcd, member, change):
+def listen_behind_relay(etcd, member, change=bytes, stalls=lambda data: False):
+    """Returns the relay. New connections go to its `port`. One that `stalls` carries nothing more to the member."""
     class Relay(socketserver.BaseRequestHandler):
         def handle(self):
-            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as far:
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", server.port)) as far:
                 other = {far: self.request, self.request: far}
+                is_stalled = False
                 while data := (source := select.select(list(other), [], [])[0][0]).recv(1 << 16):
-                    other[source].sendall(change(data))
+                    is_stalled = is_stalled or (source is self.request and stalls(data))
+                    if source is far or not is_stalled:
+                        other[source].sendall(change(data))
 
     class Server(socketserver.ThreadingTCPServer):
         daemon_threads = allow_reuse_address = True
@@ -30,8 +34,58 @@ def listen_behind_relay(etcd, member, change):
     port = etcd.port()
     member.flags["listen-peer-urls"] = f"http://127.0.0.1:{port}"
     server = etcd.enter_context(Server(("127.0.0.1", int(member.peer_url.rpartition(":")[2])), Relay))
+    server.port = port
     threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
     etcd.callback(server.shutdown)
+    return server
+
+
+@pytest.mark.main_path
+def test_members_whose_addresses_lead_to_each_other_recover_with_the_names(etcd):
+    members = etcd.founders(3)
+    relays = [listen_behind_relay(etcd, member) for member in members]
+    ports = [relay.port for relay in relays]
+    etcd.start(members)[0].ctl("put", "k", "before")
+    for member in members:
+        member.stop()
+    for relay, port in zip(relays, ports[1:] + ports[:1], strict=True):
+        relay.port = port
+    for member in members:
+        member.start(wait=False)
+    eventually(lambda: all("answers at its address" in member.log() for member in members), "the logs say who answered")
+    for relay, port in zip(relays, ports, strict=True):
+        relay.port = port
+    for member in members:
+        eventually(lambda member=member: member.try_ctl("get", "k").stdout == "k\nbefore\n", "the member serves")
+        assert "replaced" not in member.log() and "force-new-cluster" not in member.log()
+
+
+def test_a_forwarded_change_is_not_carried_out_by_another_cluster(etcd):
+    members = etcd.founders(3)
+    relays = [listen_behind_relay(etcd, member) for member in members]
+    head = leader(etcd.start(members))
+    foreign = etcd.member("foreign")
+    foreign.flags |= {"name": head.name, "initial-cluster": f"{head.name}={foreign.peer_url}"}
+    foreign.start()
+    relays[members.index(head)].port = int(foreign.peer_url.rpartition(":")[2])
+    follower = members[members.index(head) - 1]
+    done = etcd.swiftwater("--endpoints", follower.endpoint, "--timeout=2s", "set-member", head.name, "--priority", "5")
+    assert "PRIORITY" not in etcd.swiftwater("--endpoints", foreign.endpoint, "members", status=0).stdout
+    assert done.returncode != 0 or "PRIORITY" in etcd.swiftwater("--endpoints", head.endpoint, "members", status=0).stdout
+
+
+def test_a_leader_that_large_writes_do_not_reach_hands_over(etcd):
+    members, lossy = etcd.founders(3), []
+    for member in members:
+        listen_behind_relay(etcd, member, stalls=lambda data, member=member: member in lossy and len(data) > 3000)
+    head = leader(etcd.start(members))
+    writer, bystander = (member for member in members if member is not head)
+    lossy.append(head)
+    eventually(lambda: writer.try_ctl("--command-timeout=2s", "put", "k", "v" * 4000).returncode == 0, "a large write succeeds")
+    assert leader([writer, bystander]) is not head
+    assert f"large messages to {head.name} are lost" in bystander.log()
+    status = etcd.swiftwater("--endpoints", writer.endpoint, "status")
+    assert f"the link from {writer.name} to {head.name} loses large messages" in status.stdout
 
 
 @pytest.mark.parametrize("hit", ["entry", "forwarded write", "its response"])

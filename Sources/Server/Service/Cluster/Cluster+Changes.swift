@@ -123,7 +123,7 @@ extension Cluster {
         then: @escaping (UnaryResult) -> Void
     ) {
         guard call.store.ledger.take(.callsOut, for: call.flow) else { return call.fail(.tooManyWaiting) }
-        let caller = path == .hello ? Metadata() : MemberCalls.metadata(forwarding: call.caller)
+        let caller = path == .hello ? Metadata() : MemberCalls.metadata(forwarding: call.caller, to: leader)
         OneCall.make(on: loop, to: address, by: call.store.options, token: token, path, request, metadata: caller, timeout: patience) {
             result in
             call.store.ledger.release(.callsOut, for: call.flow)

@@ -24,6 +24,9 @@ extension Cluster {
 
     /// Answers NOT_LEADER if this member neither leads nor can pass the request on.
     public func change(_ kind: ChangeKind, _ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
+        guard MemberCalls.isMeant(call, for: memberID) else {
+            return call.fail(Failure(.unavailable, "another member answers at the leader's address: check DNS", notApplied: true))
+        }
         guard canForward(kind, call, request) else { return changeHere(kind, call, request, then: then) }
         askLeader(kind, call, request, then: then)
     }

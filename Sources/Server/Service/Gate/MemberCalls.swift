@@ -15,17 +15,24 @@ struct MemberCalls {
     let store: Store
 
     private static let callerField = "swiftwater-caller-bin"
+    private static let receiverField = "swiftwater-receiver"
     private static let addServer = MethodPath(Wire.Path.clusterAddServer)
 
-    /// Names the client for whom a member calls its leader.
-    static func metadata(forwarding caller: Caller) -> Metadata {
+    /// Names the client for whom a member calls its leader, and that leader.
+    static func metadata(forwarding caller: Caller, to leader: MemberID?) -> Metadata {
         var metadata = Metadata()
+        if let leader { metadata.add(receiverField, "\(leader)") }
         metadata.add(binary: callerField, caller.withUnsafeBytes { Bytes(copying: $0) })
         return metadata
     }
 
     /// A change travels one hop at most.
     static func isForwarded(_ call: Call) -> Bool { (call.exchange as? ServerCall)?.metadata.bytes(callerField) != nil }
+
+    /// A forwarded change has its own connection, which a stale name may lead to another member, even one of another cluster.
+    static func isMeant(_ call: Call, for member: MemberID) -> Bool {
+        (call.exchange as? ServerCall)?.metadata[receiverField].map { $0 == "\(member)" } ?? true
+    }
 
     private func isConfigured(_ call: ServerCall) -> Bool { call.certificate.flatMap { store.cluster.configuration[name: $0.name] } != nil }
     private func namesUser(_ call: ServerCall) -> Bool { store.engine.node.replica.auth[call.certifiedCaller] != nil }

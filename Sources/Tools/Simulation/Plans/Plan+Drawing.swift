@@ -75,6 +75,7 @@ extension Plan {
 
     /// Short waits and a longer calm, so that the preferred member leads before the run ends.
     mutating func allowForPriorities() {
+        hasPriorities = true
         calm = max(calm, .seconds(12))
         parameters.priorityInterval = .seconds(1)
         parameters.longestProbation = .seconds(2)

@@ -41,6 +41,8 @@ public struct Plan: Sendable {
     public var mixesTimeouts = false
     /// Whether the links have unequal delays, also in the calm.
     var hasSites = false
+    /// Whether an operator may set priorities.
+    var hasPriorities = false
     /// Whether somebody's election within another's lease is reported, before a stale read tells of it.
     public var checksLeases = true
 

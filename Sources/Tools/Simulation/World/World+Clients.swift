@@ -15,7 +15,9 @@ extension World {
         let pause = 1_000_000_000 / UInt64(isCalm ? plan.workload.calmRate ?? plan.workload.rate : plan.workload.rate)
         queue.add(.arrival, at: now + pause / 2 + clients.dice.next(below: pause))
         let every = UInt64(plan.workload.transferEvery)
-        if every > 0, clients.dice.next(below: every) == 0 { askForTransfer() }
+        // Priorities need the rest of the calm to undo a transfer.
+        let isSettling = plan.hasPriorities && now >= (plan.storm + plan.liveness).nanoseconds
+        if every > 0, clients.dice.next(below: every) == 0, !isSettling { askForTransfer() }
         guard !clients.idle.isEmpty else { return }
         let place = Int(clients.dice.next(below: UInt64(clients.idle.count)))
         clients.idle.swapAt(place, clients.idle.count - 1)
