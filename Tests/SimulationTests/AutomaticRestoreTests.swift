@@ -56,6 +56,22 @@ import Testing
         #expect(codes.map { choice(for: owner, code: $0) } == [1, nil])
     }
 
+    @Test(
+        "An ancestor's later writes count also if its clock was set back, but a mistake before the fork does not", arguments: ["a", "dr"])
+    func clockSetBack(owner: String) throws {
+        func step(_ number: UInt64, from fromMs: UInt64, to toMs: UInt64) -> ClockStep {
+            ClockStep(index: 9, term: 1, number: number, revision: 1, sinceMs: fromMs, fromMs: fromMs, toMs: toMs)
+        }
+        let timeline = Timeline(cluster: 1, keyID: nil, generation: 1)
+        try add(1, of: "a", during: 10...20)
+        try add(2, of: owner, from: 1, during: 30...60)
+        try archive.put(step(2, from: 50, to: 21), on: timeline)
+        try write(to: 1, at: 25)
+        #expect(choice(for: owner) == nil)
+        try archive.put(step(1, from: 20, to: 49), on: timeline)
+        #expect(choice(for: owner) == 2)
+    }
+
     @Test("The writes of the ancestor's own successor count too")
     func forcedSinceDrill() throws {
         try add(1, of: "a", during: 10...20)

@@ -70,6 +70,7 @@ extension Sabotage {
         case .watchMissesFirst, .watchToldTwice, .watchSkipsCompacted, .busyWatcherSkips, .progressOvertakes, .futureWatchGoesBack: 48
         case .leaseTimeNotRenewed, .keepAliveUnconfirmed, .oldLeaderEndsLeases, .leaseAlwaysRenewed: 49
         case .olderRevisionInSnapshot, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime: 47
+        case .retentionByWallClock, .clockStepNotArchived, .slowLeaderOnTime: 47
         case .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: 48
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: 48
         case .noReservedShare, .lockWithoutKey, .lockOrderedByWrite, .lockWaiterForgotten: 49
@@ -219,6 +220,9 @@ extension Sabotage {
         case .uncommittedArchived: "entries are archived when they are in the leader's log, before they are committed"
         case .baseMisnamed: "a base is named by the index at which it was requested, not by the one that it holds"
         case .retentionDropsBase: "retention removes every old base, also the one that the oldest kept point starts from"
+        case .retentionByWallClock: "retention takes the age of a base from the wall clock alone"
+        case .clockStepNotArchived: "a leader does not record in the archive that its wall clock has jumped"
+        case .slowLeaderOnTime: "a leader dates its entries by when it applied them, however long after their commit"
         case .lateEntriesOnTime: "a member that was down or cut off dates entries by when it applied them"
         case .watchersNotByClient: "a client gets one turn at the history for each of its watches"
         case .snapshotOutrun: "a leader neither slows writers nor keeps more log for a member that catches up from a snapshot"
@@ -359,6 +363,7 @@ extension Sabotage {
         case .olderRevisionInSnapshot: "etcd, issues 13766, 14685 and 17780"
         case .fullDiskCompacts: "etcd, issue 18667"
         case .uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime: "Swiftwater itself"
+        case .retentionByWallClock, .clockStepNotArchived, .slowLeaderOnTime: "Swiftwater itself"
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: "Swiftwater itself"
         case .lockWithoutKey, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen: "Swiftwater itself"
         case .slowReaderKept, .stalledReaderSpared, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"

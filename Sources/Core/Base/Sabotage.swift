@@ -227,5 +227,8 @@
     case uncommittedArchived = "uncommitted-archived"
     case baseMisnamed = "base-misnamed"
     case retentionDropsBase = "retention-drops-base"
+    case retentionByWallClock = "retention-by-wall-clock"
+    case clockStepNotArchived = "clock-step-not-archived"
+    case slowLeaderOnTime = "slow-leader-on-time"
     case lateEntriesOnTime = "late-entries-on-time"
 }

@@ -50,7 +50,7 @@ final class ArchiveRunner: @unchecked Sendable {
     var status: Wire.ArchiveStatus {
         var status = Wire.ArchiveStatus()
         (status.url, status.timeline) = (options.url.description, archiver.timeline?.description ?? "")
-        (status.revision, status.lagMs) = (archiver.end?.revision ?? 0, archiver.lagMs(engine.appliedTimes, at: wallMilliseconds()))
+        (status.revision, status.lagMs) = (archiver.end?.revision ?? 0, archiver.lagMs(engine.appliedTimes, at: loop.now))
         (status.problem, status.gaps) = (archiver.problem?.description ?? "", gaps)
         (status.forks, status.intervalMs) = (forks, options.limits.shipPause.milliseconds)
         status.restoreObstacle = engine.starter.start.restoreObstacle ?? ""
@@ -88,7 +88,7 @@ final class ArchiveRunner: @unchecked Sendable {
             (archive, archiver) = (newest, Archiver(cluster: engine.node.identity.cluster, limits: options.limits))
         }
         engine.starter.start.instruct(&archiver)
-        archiver.advance(engine.node.replica, at: moment)
+        archiver.advance(engine.node.replica, engine.appliedTimes, at: moment)
         engine.node.replica.neededByArchive = archiver.neededEntry
         if !archiver.holdsVersion, let version = version.take() { versions.release(version) }
         for event in exchange(&archiver.events, with: []) { report(event) }

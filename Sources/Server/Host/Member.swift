@@ -152,10 +152,10 @@ public actor Member {
         defer { arm() }
         let now = loop.now
         guard !engine.input.isEmpty || now >= engine.node.deadline else { return }
+        let wallMs = wallMilliseconds()
         if http?.takeAbandoned() == true || grpc.server.hasAbandonedCalls { store.requests.dropAbandonedWrites() }
         engine.input.turn.now = now
         engine.input.turn.processorDelay = delayGauge.delay
-        let wallMs = wallMilliseconds()
         engine.input.turn.wallMs = wallMs
         if let bytes = gauge.measure(at: now, written: engine.node.replica.bytesWritten) {
             engine.input.turn.memoryInUse = bytes
@@ -166,7 +166,7 @@ public actor Member {
         telemetry.didStep(since: now)
         defer { effects.removeAll() }
         if let failure = effects.failure { return fail(failure) }
-        engine.appliedTimes.note(engine.node.replica, wallMs: wallMs)
+        engine.appliedTimes.note(engine.node.replica, at: .init(now: now, wallMs: wallMs))
         peers.obey(effects)
         for operation in effects.operations { threads.disk.run(operation) }
         store.deliver(effects)

@@ -63,20 +63,40 @@ extension Client {
         return Self.tidied(reports)
     }
 
-    /// The store's revision at a time, in milliseconds since 1970. Nil if no member remembers it.
+    /// The store's revision at a time, in milliseconds since 1970. Nil if no member remembers it, or their clocks disagree about it.
     public func revision(atMs timeMs: UInt64) async throws(ClientError) -> UInt64? {
-        // This one fails with the reason, if nobody answers.
-        var revision = try read(
-            try await call(Self.revisionAtPath, codec.encodeRevisionAtRequest(timeMs: timeMs), isSafe: true), isWrite: false,
-            codec.decodeRevisionAtResponse)
-        for member in await statusOfAll() where (try? member.answer.get()) != nil {
-            let request = codec.encodeRevisionAtRequest(timeMs: timeMs)
-            let result = await attemptSignedIn(member.endpoint, Self.revisionAtPath, request, timeout: options.statusTimeout)
-            if result.isOK { revision = max(revision, try read(result.message, isWrite: false, codec.decodeRevisionAtResponse)) }
-        }
-        return revision == 0 ? nil : revision
+        let named = try await revisions(atMs: timeMs)
+        return named?.count == 1 ? named?.upperBound : nil
     }
 
+    /// More than one if the members' wall clocks disagree by more than a few seconds.
+    package func revisions(atMs timeMs: UInt64) async throws(ClientError) -> ClosedRange<UInt64>? {
+        // This one fails with the reason, if nobody answers.
+        let first = try read(
+            try await call(Self.revisionAtPath, codec.encodeRevisionAtRequest(timeMs: timeMs), isSafe: true), isWrite: false,
+            codec.decodeRevisionAtResponse)
+        var named = [first]
+        var earlier: [UInt64] = []
+        var later: [UInt64] = []
+        for member in await statusOfAll() where (try? member.answer.get()) != nil {
+            named.append(try await revision(atMs: timeMs, of: member.endpoint))
+            earlier.append(try await revision(atMs: timeMs - min(timeMs, Self.clockSkewMs), of: member.endpoint))
+            later.append(try await revision(atMs: timeMs &+ Self.clockSkewMs, of: member.endpoint))
+        }
+        guard let oldest = named.filter({ $0 > 0 }).min(), let newest = named.max() else { return nil }
+        // Members that differ only by delays agree on the order of times that are seconds apart.
+        let disagree = earlier.contains { $0 > oldest } || later.contains { $0 > 0 && $0 < newest }
+        return (disagree ? oldest : newest)...newest
+    }
+
+    /// 0 if the member does not know it, or does not answer.
+    private func revision(atMs timeMs: UInt64, of endpoint: Endpoint) async throws(ClientError) -> UInt64 {
+        let request = codec.encodeRevisionAtRequest(timeMs: timeMs)
+        let result = await attemptSignedIn(endpoint, Self.revisionAtPath, request, timeout: options.statusTimeout)
+        return result.isOK ? try read(result.message, isWrite: false, codec.decodeRevisionAtResponse) : 0
+    }
+
+    private static let clockSkewMs: UInt64 = 5_000
     private static let revisionAtPath = MethodPath(Wire.Path.clusterRevisionAt)
     private static let statusPath = MethodPath(Wire.Path.clusterStatus)
 

@@ -9,15 +9,22 @@ struct Branch {
     /// The time of its last entry or idle mark.
     let lastMs: UInt64
     let isReadable: Bool
+    let clockSteps: [ClockStep]
 
     var timeline: Timeline { catalog.timeline }
 
     func forkMs(from other: Branch) -> UInt64? { label.lineage.forkMs(from: other.timeline.cluster) }
 
+    /// The step by which its clock went back over a time that it had reached. The entries after it only seem to precede that time.
+    func stepBack(over ms: UInt64) -> ClockStep? {
+        clockSteps.first { ($0.fromMs < ms) != ($0.toMs < ms) }.flatMap { $0.toMs < ms ? $0 : nil }
+    }
+
     /// Whether this one has taken the other's place: by a force, a restore, a move to another owner, or a change of key.
     func continues(_ other: Branch) -> Bool {
         guard timeline.cluster == other.timeline.cluster else {
-            return forkMs(from: other).map { other.lastMs < $0 } ?? Parentage(other.catalog).isParent(of: timeline.cluster)
+            guard let forkMs = forkMs(from: other) else { return Parentage(other.catalog).isParent(of: timeline.cluster) }
+            return other.lastMs < forkMs && other.stepBack(over: forkMs) == nil
         }
         if label.isForeign(to: other.label.owner) {
             return end.index > other.end.index && other.lastMs < catalog.bases.first?.end.wallMs ?? 0
@@ -131,6 +138,7 @@ extension Archive {
 
     /// Whether clients may have written to it after that time. An election or an expiry is no write.
     private func hasWrites(_ branch: Branch, after wallMs: UInt64) throws(ArchiveError) -> Bool {
+        if let step = branch.stepBack(over: wallMs), step.index < branch.end.index { return true }
         guard branch.end.wallMs > wallMs else { return false }
         let earlier = (branch.catalog.bases + branch.catalog.segments).last { $0.end.wallMs <= wallMs }?.end
         guard let earlier, earlier.revision == branch.end.revision, branch.isReadable else { return true }
@@ -149,6 +157,7 @@ extension Archive {
         guard let end = catalog.end else { return nil }
         let lastMs = min(max(end.wallMs, try idleMs(of: timeline, at: end.index...end.index)), Lineage.timeLimit - 2)
         return Branch(
-            catalog: catalog, label: try label(of: timeline), end: end, lastMs: lastMs, isReadable: timeline.keyID == cipher?.keyID)
+            catalog: catalog, label: try label(of: timeline), end: end, lastMs: lastMs, isReadable: timeline.keyID == cipher?.keyID,
+            clockSteps: try clockSteps(of: timeline))
     }
 }

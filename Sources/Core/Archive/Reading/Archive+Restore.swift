@@ -53,7 +53,8 @@ extension Archive {
     /// The same target from the base before, if the log between the two is whole.
     private func fallback(for plan: RestorePlan, after damage: ArchiveError) throws(ArchiveError) -> RestorePlan {
         let index = plan.base.end.index
-        let catalog = try catalog(of: plan.base.timeline) { $0.index < index && plan.target.isNotBefore($0) }
+        var catalog = try catalog(of: plan.base.timeline) { $0.index < index && plan.catalog.hasPassed($0, at: plan.target) }
+        catalog.period = plan.catalog.period
         guard let span = catalog.spans.first, span.first.index < index else { throw damage }
         guard span.last.index >= index else {
             throw ArchiveError(.damaged, "\(damage). The log of the base before does not reach it. The nearest point is \(span.last)")
@@ -64,9 +65,12 @@ extension Archive {
     /// For a time that no later entry bounds. Nil if the archive shows that the cluster was idle until then.
     private func examineEnd(of plan: RestorePlan, at point: ArchivePoint) throws(ArchiveError) -> (ms: UInt64, silence: ArchiveError?)? {
         guard case .time(let ms) = plan.target, let span = plan.catalog.spans.first else { return nil }
-        let endMs = max(point.wallMs, try idleMs(of: plan.base.timeline, at: point.index...max(point.index, span.last.index)))
+        let period = plan.catalog.period
+        var endMs = max(point.wallMs, try idleMs(for: plan, at: point.index...max(point.index, span.last.index)))
+        if let period, span.hole == nil { endMs = max(endMs, period.times.upperBound) }
         guard ms > endMs else { return nil }
         guard span.hole == nil else { throw plan.refusal(endingAt: point) }
+        if let next = period?.next { throw plan.refusal(between: point, and: next, isClockAtFault: true) }
         try refuseSuccessors(of: plan)
         // A leader of version 0.1.0 stores neither a claim nor idle marks.
         guard let claim = try claim(of: plan.base.timeline), claim.term >= span.last.term, ms - endMs > claim.silenceMs else {
@@ -76,6 +80,11 @@ extension Archive {
             "\(plan.target) is after the end of \(plan.base.timeline): from \(WallTime.text(endMs)) on, its cluster was down or could not "
             + "archive. The nearest point is \(point)"
         return (endMs, ArchiveError(.notHeld, text + plan.elsewhere))
+    }
+
+    private func idleMs(for plan: RestorePlan, at range: ClosedRange<Index>) throws(ArchiveError) -> UInt64 {
+        guard let period = plan.catalog.period else { return try idleMs(of: plan.base.timeline, at: range) }
+        return period.idleMarks.filter { range.contains($0.index) }.map(\.wallMs).max() ?? 0
     }
 
     private func refuseSuccessors(of plan: RestorePlan) throws(ArchiveError) {
@@ -96,7 +105,10 @@ extension Archive {
     private func replay(
         _ plan: RestorePlan, on keyspace: inout Keyspace, progress: (Int) -> Void
     ) throws(ArchiveError) -> (point: ArchivePoint, isPlaced: Bool) {
-        var (point, dates, isPlaced) = (plan.base.end, EntryDates(after: plan.base.end), false)
+        var point = plan.base.end
+        var dates = EntryDates(after: point, in: plan.catalog.period)
+        var isPlaced = false
+        if let period = plan.catalog.period, point.index <= period.first.index { point.wallMs = period.first.wallMs }
         let wanted: UInt64? = if case .revision(let revision) = plan.target { revision } else { nil }
         let timeMs: UInt64 = if case .time(let ms) = plan.target { ms } else { .max }
         // Late entries after the target's time that hold no write. They are applied only on the way to a refusal's next point.
@@ -104,7 +116,7 @@ extension Archive {
         func take(_ object: ArchiveObject, _ segment: Segment) throws(ArchiveError) -> Bool {
             progress(object.bytes)
             for group in try dates.groups(of: segment, object) {
-                if group.wallMs <= timeMs, passed.isEmpty {
+                if group.wallMs <= timeMs, !group.isAfterPeriod, passed.isEmpty {
                     let last = try Self.apply(group.entries, of: object, to: &keyspace, until: wanted) ?? group.last
                     point = ArchivePoint(last, wallMs: group.wallMs, revision: keyspace.revision)
                     if keyspace.revision == wanted { return false }
@@ -114,15 +126,11 @@ extension Archive {
                 if isPlaced { return false }
                 passed += group.entries
                 guard let write = group.firstWrite else { continue }
-                isPlaced = try timeMs <= idleMs(of: object.timeline, at: point.index...write.index.previous)
+                isPlaced = try timeMs <= idleMs(for: plan, at: point.index...write.index.previous)
                 if isPlaced { return false }
                 _ = try Self.apply(passed[...], of: object, to: &keyspace, until: nil)
                 let next = ArchivePoint(group.last, wallMs: group.wallMs, revision: keyspace.revision)
-                throw ArchiveError(
-                    .notHeld,
-                    "\(plan.target) cannot be placed in \(object.timeline): the member that archived the next writes does not know when "
-                        + "they were made. The nearest points are \(point) and \(next). Revisions in between can be restored"
-                        + plan.elsewhere)
+                throw plan.refusal(between: point, and: next, isClockAtFault: group.isAfterPeriod)
             }
             return true
         }

@@ -20,7 +20,7 @@ extension Archive {
         var all: [Catalog] = []
         // Names need no key, and a timeline under another key may be the one that holds the target.
         for timeline in try timelines() where choice.named == nil || timeline.cluster == readable[0].cluster {
-            all.append(try catalog(of: timeline, from: target.isNotBefore))
+            all.append(try catalog(of: timeline, for: target))
         }
         let catalogs = all.filter { readable.contains($0.timeline) }
         var candidates = catalogs.filter { $0.mayHold(target) }
@@ -77,7 +77,7 @@ extension Archive {
 
 extension Catalog {
     fileprivate func mayHold(_ target: RestoreTarget) -> Bool {
-        guard let end, bases.first.map({ target.isNotBefore($0.end) }) ?? true else { return false }
+        guard let end, bases.first.map({ hasPassed($0.end, at: target) }) ?? true else { return false }
         if case .revision(let revision) = target { return revision <= end.revision }
         return true
     }
@@ -97,7 +97,7 @@ extension Catalog {
     /// Whether this timeline suggests writes between the end of `chosen` and the target. `isMeant`: the operator wants that history.
     fileprivate func supersedes(_ chosen: Catalog, for target: RestoreTarget, isMeant: Bool) -> Bool {
         guard outlasts(chosen), !isMeant || target != .latest && isRekeyed(chosen) else { return false }
-        guard let first = bases.first, !target.isNotBefore(first.end) else { return true }
+        guard let first = bases.first, !hasPassed(first.end, at: target) else { return true }
         // Another cluster matters only if it may have existed then, and retention has removed its start.
         guard timeline.cluster == chosen.timeline.cluster else { return first.after > 0 }
         return !isRekeyed(chosen) || first.end.revision != chosen.end?.revision

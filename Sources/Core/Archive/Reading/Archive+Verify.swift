@@ -6,6 +6,8 @@ public struct Verification: Sendable {
     public let problems: [ArchiveError]
     /// Periods in which a restore by time is refused, because writes were archived without their times.
     public let undated: [ClosedRange<UInt64>]
+    /// Where the times break off, because a wall clock jumped or the cluster was down.
+    public let jumps: [(from: ArchivePoint, to: ArchivePoint)]
 }
 
 extension Archive {
@@ -50,7 +52,9 @@ extension Archive {
         }
         // Retention may have removed objects meanwhile.
         let oldest = try objects(.base, of: catalog.timeline).first?.end.index ?? 0
-        return Verification(problems: catalog.problems + problems.filter { $0.index > oldest }.map(\.error), undated: undated.periods)
+        return Verification(
+            problems: catalog.problems + problems.filter { $0.index > oldest }.map(\.error), undated: undated.periods,
+            jumps: try clockPeriods(of: catalog).compactMap { period in period.next.map { (period.last, $0) } })
     }
 }
 

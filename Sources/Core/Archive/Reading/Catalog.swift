@@ -23,6 +23,10 @@ public struct Catalog: Sendable {
     public private(set) var spans: [Span] = []
     /// Those of `segments` that the spans need: two leaders may have archived the same entries.
     private(set) var chain: [ArchiveObject] = []
+    /// For a restore by time from a timeline whose clocks have jumped: the period that holds the time, or ends nearest before it.
+    var period: ClockPeriod?
+    /// Why no period can be chosen.
+    var doubt: String?
 
     init(_ timeline: Timeline, bases: [ArchiveObject], segments: [ArchiveObject]) {
         (self.timeline, self.bases, self.segments) = (timeline, bases, segments)
@@ -41,6 +45,21 @@ public struct Catalog: Sendable {
             let hole = resumed.map { $0 <= last.index ? Hole.gap : .missing(through: $0.rawValue) }
             spans.append(Span(first: base.end, last: last, hole: hole))
         }
+    }
+
+    /// Omits what lies before the last base that `mayStart` accepts.
+    func starting(at mayStart: (ArchivePoint) -> Bool) -> Catalog {
+        guard let start = bases.last(where: { mayStart($0.end) })?.end.index else { return self }
+        var rest = Catalog(timeline, bases: bases.filter { $0.end.index >= start }, segments: segments.filter { $0.end.index > start })
+        rest.period = period
+        rest.doubt = doubt
+        return rest
+    }
+
+    /// Whether the point is the target or lies before it.
+    func hasPassed(_ point: ArchivePoint, at target: RestoreTarget) -> Bool {
+        guard let period, case .time(let ms) = target else { return target.isNotBefore(point) }
+        return period.hasPassed(point, at: ms)
     }
 
     public var bytes: Int { (bases + segments).reduce(0) { $0 + $1.bytes } }

@@ -44,12 +44,13 @@ public struct RestorePlan: Sendable {
         guard let base = catalog.bases.first, let span = catalog.spans.first else {
             throw catalog.losses.first ?? ArchiveError(.notHeld, "\(catalog.timeline) has no base yet" + elsewhere)
         }
-        guard target.isNotBefore(base.end) else {
+        if let doubt = catalog.doubt { throw ArchiveError(.notHeld, doubt + elsewhere) }
+        guard catalog.hasPassed(base.end, at: target) else {
             throw ArchiveError(.notHeld, "\(target) is before the start of the archive. The earliest point is \(base.end)" + elsewhere)
         }
         let chain = catalog.chain.prefix { $0.end.index <= span.last.index }
         // The target lies in the first segment that does not end before it.
-        let passed = chain.prefix { target.isNotBefore($0.end) && target != .revision($0.end.revision) }
+        let passed = chain.prefix { catalog.hasPassed($0.end, at: target) && target != .revision($0.end.revision) }
         (self.target, self.base, self.catalog) = (target, base, catalog)
         segments = target == .revision(base.end.revision) ? [] : Array(chain.prefix(passed.count + 1))
         (following, self.successors, self.elsewhere) = (chain.dropFirst(segments.count), successors, elsewhere)
@@ -60,6 +61,17 @@ public struct RestorePlan: Sendable {
         // A segment's name may understate its revision, so only the replay can tell that a revision is not held.
         if case .revision = target { return }
         if span.hole != nil, passed.count == chain.count, target != .time(span.last.wallMs) { throw refusal(endingAt: span.last) }
+    }
+
+    /// Why the target, a time, cannot be dated.
+    func refusal(between point: ArchivePoint, and next: ArchivePoint, isClockAtFault: Bool) -> ArchiveError {
+        let reason =
+            isClockAtFault
+            ? "a wall clock jumped, or the cluster was down" : "the member that archived the next writes does not know when they were made"
+        return ArchiveError(
+            .notHeld,
+            "\(target) cannot be placed in \(base.timeline): \(reason). The nearest points are \(point) and \(next). "
+                + "Revisions in between can be restored" + elsewhere)
     }
 
     /// Why the target, which lies after the end of the span, cannot be restored.

@@ -13,11 +13,11 @@ public struct ArchiveJob: Sendable {
         case check(Timeline, ExpectedTail)
         /// Check that the segment ends with this entry.
         case compare(ArchiveObject, Entry)
-        /// Store a segment or an idle mark, unless the timeline was disturbed.
-        case ship(ArchiveObject, Segment?, Claim?, ExpectedTail)
-        case base(ArchiveObject, BackupEncoder)
-        /// Remove what no point from the cutoff on needs.
-        case prune(Timeline, cutoffMs: UInt64, nowMs: UInt64)
+        /// Store a segment or an idle mark after the steps that precede it, unless the timeline was disturbed.
+        case ship(ArchiveObject, Segment?, [ClockStep], Claim?, ExpectedTail)
+        case base(ArchiveObject, BackupEncoder, [ClockStep])
+        /// Remove what no point of the retention period needs.
+        case prune(Timeline, Retention)
     }
 
     public enum Done: Sendable {
@@ -54,14 +54,16 @@ public struct ArchiveJob: Sendable {
                 return .claimed
             case .check(let timeline, let tail): return try archive.holds(tail, in: timeline) ? .checked : .disturbed
             case .compare(let object, let entry): return .compared(differs: try archive.contradicts(entry, in: object))
-            case .ship(let object, let segment, let claim, let tail):
+            case .ship(let object, let segment, let steps, let claim, let tail):
                 if let claim, try !archive.isUndisturbed(claim, tail) { return .disturbed }
+                for step in steps { try archive.put(step, on: object.timeline) }
                 var content = segment?.encode()
                 return .stored(try archive.put(object, objection: objection) { content.take() })
-            case .base(let object, var encoder):
+            case .base(let object, var encoder, let steps):
+                for step in steps { try archive.put(step, on: object.timeline) }
                 return .stored(try archive.put(object, objection: objection) { encoder.next() })
-            case .prune(let timeline, let cutoffMs, let nowMs):
-                try prune(timeline, of: archive, cutoffMs: cutoffMs, nowMs: nowMs)
+            case .prune(let timeline, let retention):
+                try prune(timeline, of: archive, by: retention)
                 return .pruned
             }
         } catch {
@@ -69,20 +71,22 @@ public struct ArchiveJob: Sendable {
         }
     }
 
-    private func prune(_ timeline: Timeline, of archive: Archive, cutoffMs: UInt64, nowMs: UInt64) throws(ArchiveError) {
+    private func prune(_ timeline: Timeline, of archive: Archive, by retention: Retention) throws(ArchiveError) {
         let bases = try archive.objects(.base, of: timeline)
-        // The state at the cutoff needs the last base before it. A base that a wrong clock has dated cannot expire those before it.
-        let old = bases.prefix { $0.end.wallMs <= cutoffMs || $0.end.wallMs > nowMs }
-        var kept = old.last { $0.end.wallMs <= cutoffMs }
-        if sabotage == .retentionDropsBase, kept != nil, old.count < bases.count { kept = bases[old.count] }
+        let marks = try archive.objects(.idleMark, of: timeline)
+        let steps = try archive.clockSteps(of: timeline)
+        let entries = bases.first?.end.index.distance(to: retention.lastIndex) ?? .max
+        let segments = bases.count > 1 && entries <= Retention.mostListedEntries ? try archive.objects(.segment, of: timeline) : []
+        var kept = retention.oldestNeeded(of: bases, segments: segments, idleMarks: marks, steps: steps)
+        if sabotage == .retentionDropsBase, let old = kept { kept = bases.first { $0.end.index > old.end.index } ?? old }
         if let kept = kept?.end.index {
             // Oldest first, and bases before segments: whenever this is interrupted, what is left has no hole.
             for base in bases where base.end.index < kept { try archive.store.remove([base.path]) }
             try archive.store.remove(try archive.objects(.segment, of: timeline, through: kept).map(\.path))
         }
-        let marks = try archive.objects(.idleMark, of: timeline)
-        let obsolete = zip(marks, marks.dropFirst()).filter { $0.end.index == $1.end.index || $0.end.index < kept?.end.index ?? 0 }
-        try archive.store.remove(obsolete.map(\.0.path))
+        let first = kept?.end.index ?? 0
+        try archive.store.remove(Retention.obsolete(marks, steps: steps, before: first).map(\.path))
+        try archive.store.remove(steps.filter { $0.index < first }.map { $0.path(in: timeline) })
         for kind in [ArchiveObject.Kind.base, .segment, .idleMark] { try archive.store.discardDrafts(in: timeline.folder(kind)) }
     }
 }

@@ -21,9 +21,9 @@ public struct ArchiveLimits: Sendable {
 
     /// Between two listings of the archive's end.
     var lookPause: Interval { max(shipPause, min(Interval(nanoseconds: 10 * shipPause.nanoseconds), .seconds(10))) }
-    /// Between two idle marks.
-    var markPause: Interval { Interval(nanoseconds: 3 * lookPause.nanoseconds) }
-    var silenceMs: UInt64 { 2 * markPause.milliseconds }
+    /// Between two idle marks. Retention counts idle time by them, so a short one needs them more often.
+    var markPause: Interval { min(lookPause * 3, max(shipPause, retention / 4)) }
+    var silenceMs: UInt64 { 6 * lookPause.milliseconds }
 
     /// A base that has entries after it is followed by another at this age, so that retention can remove it in time.
     var baseAge: Interval { min(retention, .seconds(86_400)) }

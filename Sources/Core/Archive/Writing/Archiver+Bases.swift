@@ -53,7 +53,7 @@ extension Archiver {
 
     public static let versionTooOld = "the values overwritten since the base began do not fit in --memory"
 
-    mutating func advanceBases(_ replica: borrowing Replica, at moment: Moment) {
+    mutating func advanceBases(_ replica: borrowing Replica, _ times: borrowing AppliedTimes, at moment: Moment) {
         if duty != nil, let end, end.index.next < replica.firstIndex { needsBase = true }
         if duty != nil, bases.problem != nil, !isBaseDue(replica, at: moment) { bases.problem = nil }
         switch bases.step {
@@ -61,7 +61,9 @@ extension Archiver {
             guard duty == draft.term, timeline == draft.object.timeline, needsBase == draft.isStart else { return bases.step = .idle }
             guard draft.isStart || end?.index ?? 0 >= draft.object.end.index else { return }
             bases.step = .uploading(draft)
-            run(.base(draft.object, encoder), on: .base)
+            // No segment brings the steps that lie in a gap.
+            let steps = unstoredSteps(times).filter { $0.index < draft.object.end.index }
+            run(.base(draft.object, encoder, steps), on: .base)
         case .idle where duty != nil && isClaimed && !needsSurvey && moment.now >= bases.due && isBaseDue(replica, at: moment):
             bases.step = .freezing(replica.logEnds.last)
             orders.append(.ask(.base, .freeze(.local, for: .inspect)))
@@ -69,15 +71,18 @@ extension Archiver {
         case .idle where !isFinishing && moment.now >= bases.pruneDue:
             guard let timeline, ledTerm != nil, claim?.term == ledTerm else { return }
             (bases.step, bases.pruneDue) = (.pruning, moment.now + limits.prunePause)
-            let cutoffMs = moment.wallMs - min(moment.wallMs, limits.retention.milliseconds)
-            run(.prune(timeline, cutoffMs: cutoffMs, nowMs: moment.wallMs), on: .base)
+            let retention = Retention(
+                periodMs: limits.retention.milliseconds, nowMs: moment.wallMs, lastIndex: end?.index ?? 0, logMs: end?.logMs ?? 0,
+                oldThrough: times.lastIndex(olderThan: limits.retention, at: moment.now), sabotage: limits.sabotage)
+            run(.prune(timeline, retention), on: .base)
         default: break
         }
     }
 
     private func isBaseDue(_ replica: borrowing Replica, at moment: Moment) -> Bool {
         guard !needsBase, !isFinishing, let newest = bases.newest, let end else { return needsBase }
-        let isOld = moment.wallMs - min(moment.wallMs, newest.wallMs) >= limits.baseAge.milliseconds
+        // A base that is dated in the future would otherwise stay the newest until that time.
+        let isOld = moment.wallMs.minus(newest.wallMs).magnitude >= limits.baseAge.milliseconds
         let storeBytes = replica.space.usedBytes + replica.space.historyBytes
         return end.index > newest.index && (isOld || bases.replayCost >= max(limits.replayCost, 2 * storeBytes))
     }
@@ -92,8 +97,8 @@ extension Archiver {
         else { return }
         let head = content.head
         let index = limits.sabotage == .baseMisnamed ? requested : head.index
-        let point = ArchivePoint(
-            index: index, term: head.term, logMs: head.timeMs, wallMs: times.wallMs(of: index) ?? moment.wallMs, revision: head.revision)
+        let wallMs = times.wallMs(of: index) ?? times.clock.wallMs(at: moment.now)
+        let point = ArchivePoint(index: index, term: head.term, logMs: head.timeMs, wallMs: wallMs, revision: head.revision)
         let object = ArchiveObject(.base, of: timeline, after: needsBase ? min(end?.index ?? 0, index) : index, end: point)
         let encoder = BackupEncoder(content, cluster: cluster, member: replica.id, takenMs: point.wallMs)
         bases.step = .waiting(BaseLane.Draft(object: object, term: duty, isStart: needsBase), encoder)

@@ -81,7 +81,10 @@ extension Archiver {
         let catalog = isFork ? Catalog(comparison.survey.unused, bases: [], segments: []) : comparison.survey.catalog
         if isFork { events.append(.forked(catalog.timeline)) }
         if !needsBase, let loss = catalog.losses.first { events.append(.lost(loss)) }
-        if duty != comparison.term || isFork { isClaimed = false }
+        if duty != comparison.term || isFork {
+            isClaimed = false
+            storedStep = 0
+        }
         if (claim?.term, claim?.timeline) != (comparison.term, catalog.timeline) {
             claim = Claim(timeline: catalog.timeline, term: comparison.term, wallMs: moment.wallMs, silenceMs: limits.silenceMs)
             markDue = moment.now + limits.markPause

@@ -47,9 +47,10 @@ public struct Archiver: Sendable {
         case claim(TimelineLabel)
         case check
         /// A linearizable read that began at this time, for an idle mark.
-        case idleness(wallMs: UInt64)
+        case idleness(began: Instant)
         case entries(Batch)
-        case upload(isFull: Bool)
+        /// `lastStep`: the number of the last `ClockStep` that is stored once it succeeds.
+        case upload(isFull: Bool, lastStep: UInt64)
     }
 
     /// The entries of the next segment, which may take several reads.
@@ -86,6 +87,8 @@ public struct Archiver: Sendable {
     var isClaimed = false
     private var storedLabel: TimelineLabel?
     var expected = ExpectedTail()
+    /// The number of the last `ClockStep` that was stored under `claim`.
+    var storedStep: UInt64 = 0
     var due = Instant.zero
     var checkDue = Instant.zero
     var markDue = Instant.zero
@@ -112,9 +115,7 @@ public struct Archiver: Sendable {
     public var neededEntry: Index { bases.start ?? end?.index ?? 0 }
 
     /// For how long the oldest entry that is not archived has been applied, in milliseconds.
-    public func lagMs(_ times: borrowing AppliedTimes, at wallMs: UInt64) -> UInt64 {
-        wallMs - min(wallMs, times.wallMs(of: end?.index.next ?? 0) ?? wallMs)
-    }
+    public func lagMs(_ times: borrowing AppliedTimes, at now: Instant) -> UInt64 { times.ageMs(of: end?.index.next ?? 0, at: now) }
 
     /// The member is about to stop. It ships what it has without a pause, also after it has handed its leadership over.
     public mutating func beginFinishing() { (isFinishing, due, markDue, bases.due, failures) = (true, .zero, .zero, .zero, 0) }
@@ -133,7 +134,7 @@ public struct Archiver: Sendable {
     private func isBehind(_ replica: borrowing Replica) -> Bool { end?.index ?? 0 < replica.appliedIndex }
 
     /// Call it ten times a second, and after each `answer` and `finish`.
-    public mutating func advance(_ replica: borrowing Replica, at moment: Moment) {
+    public mutating func advance(_ replica: borrowing Replica, _ times: borrowing AppliedTimes, at moment: Moment) {
         let leading = replica.role == .leader && mayWrite ? replica.term : nil
         if leading != ledTerm, leading != nil { due = .zero }
         ledTerm = leading
@@ -144,27 +145,29 @@ public struct Archiver: Sendable {
             (logProblem, jobDeadline) = (error, .never)
             events.append(.failed(error))
         }
-        advanceBases(replica, at: moment)
+        advanceBases(replica, times, at: moment)
         guard case .idle = step, moment.now >= due else { return }
-        if duty != nil, isFinishing || !needsSurvey { return write(replica, at: moment) }
+        if duty != nil, isFinishing || !needsSurvey { return write(replica, times, at: moment) }
         // A follower has nothing to learn until it has applied more.
         if leading != nil || !isFinishing && (problem != nil || isBehind(replica)) { beginSurvey(replica, leading: leading, at: moment) }
     }
 
-    private mutating func write(_ replica: borrowing Replica, at moment: Moment) {
+    private mutating func write(_ replica: borrowing Replica, _ times: borrowing AppliedTimes, at moment: Moment) {
         guard let claim else { return }
         // The label says that the cluster has taken writes before the timeline holds any.
         label.lineage.note(writeAt: replica.lastWrite.index)
         guard isClaimed, storedLabel == label else { return begin(.claim(label), .claim(claim, label), at: moment) }
         guard !needsBase, let end else { return }
         if !isFinishing, moment.now >= checkDue { return begin(.check, .check(claim.timeline, expected), at: moment) }
+        // An idle cluster records a step of the clock at once, so that times after a correction can be restored.
+        let hasStepped = times.clock.hasStepped(by: moment) || !unstoredSteps(times).isEmpty
         if isBehind(replica) {
             due = isFinishing ? moment.now : moment.now + limits.shipPause
             let through = limits.sabotage == .uncommittedArchived ? replica.logEnds.last : replica.appliedIndex
             step = .entries(Batch(through: through, revision: replica.revision))
             orders.append(.ask(.log, .log(from: end.index.next, maxBytes: limits.segmentBytes)))
-        } else if moment.now >= markDue, ledTerm != nil {
-            step = .idleness(wallMs: moment.wallMs)
+        } else if moment.now >= markDue || hasStepped, ledTerm != nil {
+            step = .idleness(began: moment.now)
             orders.append(.ask(.log, .read(.single(.ping), .linearizable)))
         } else {
             // An upload that seemed to fail may have arrived.
@@ -180,11 +183,13 @@ public struct Archiver: Sendable {
         case (.confirmation(let comparison), .outcome): confirmed(comparison, replica, at: moment)
         case (.comparison(let comparison), .log(let entries, _)): compare(comparison, with: entries.first, at: moment)
         case (.entries(let batch), .log(let entries, _)): gather(entries, into: batch, times, at: moment)
-        case (.idleness(let wallMs), .outcome):
+        case (.idleness(let began), .outcome):
             guard var point = end, let timeline, !isBehind(replica) else { return }
-            point.wallMs = wallMs
-            ship(ArchiveObject(.idleMark, of: timeline, after: point.index, end: point), nil, isFull: false, at: moment)
-        case (.idleness, _): markDue = moment.now + limits.shipPause
+            point.wallMs = times.clock.wallMs(at: began)
+            ship(ArchiveObject(.idleMark, of: timeline, after: point.index, end: point), nil, isFull: false, times, at: moment)
+        case (.idleness, _):
+            markDue = moment.now + limits.shipPause
+            due = moment.now + limits.firstBackoff
         case (.confirmation, _): due = moment.now + limits.firstBackoff
         case (_, .failed(let failure)): fail(ArchiveError(.unavailable, failure.message), at: moment)
         default: preconditionFailure("the log lane got an answer that it did not ask for")
@@ -208,7 +213,8 @@ public struct Archiver: Sendable {
         case (.check, .checked):
             expected.shorten()
             checkDue = moment.now + limits.lookPause
-        case (.upload(let isFull), .stored(let object)):
+        case (.upload(let isFull, let lastStep), .stored(let object)):
+            storedStep = lastStep
             disturbances = 0
             succeed()
             // The last object of a stopping leader is an idle mark.
@@ -241,16 +247,25 @@ public struct Archiver: Sendable {
             orders.append(.ask(.log, .log(from: last.index.next, maxBytes: limits.segmentBytes - batch.bytes)))
             return step = .entries(batch)
         }
-        let stamps = times.stamps(after: end.index, through: last.index, nowMs: moment.wallMs)
+        let stamps = times.stamps(after: end.index, through: last.index, now: moment.now)
         let revision = last.index == through ? batch.revision : times.marks(after: end.index, through: last.index).last?.revision
         let point = ArchivePoint(last, wallMs: stamps[stamps.count - 1].wallMs, revision: revision ?? end.revision)
         let segment = Segment(previousTerm: end.term, previousLogMs: end.logMs, stamps: stamps, entries: batch.entries)
-        ship(ArchiveObject(.segment, of: timeline, after: end.index, end: point), segment, isFull: isFull, at: moment)
+        ship(ArchiveObject(.segment, of: timeline, after: end.index, end: point), segment, isFull: isFull, times, at: moment)
     }
 
-    private mutating func ship(_ object: ArchiveObject, _ segment: Segment?, isFull: Bool, at moment: Moment) {
+    private mutating func ship(
+        _ object: ArchiveObject, _ segment: Segment?, isFull: Bool, _ times: borrowing AppliedTimes, at moment: Moment
+    ) {
+        let steps = unstoredSteps(times).filter { $0.index <= object.end.index }
         // A stopping member that has handed its leadership over expects its successor's claim.
-        begin(.upload(isFull: isFull), .ship(object, segment, isFinishing && ledTerm == nil ? nil : claim, expected), at: moment)
+        let work = ArchiveJob.Work.ship(object, segment, steps, isFinishing && ledTerm == nil ? nil : claim, expected)
+        begin(.upload(isFull: isFull, lastStep: steps.last?.number ?? storedStep), work, at: moment)
+    }
+
+    func unstoredSteps(_ times: borrowing AppliedTimes) -> [ClockStep] {
+        guard let end, let claim, limits.sabotage != .clockStepNotArchived else { return [] }
+        return times.steps(from: end, term: claim.term, after: storedStep)
     }
 
     mutating func begin(_ next: Step, _ work: ArchiveJob.Work, at moment: Moment) {

@@ -148,7 +148,9 @@ public final class Cluster {
     }
 
     /// The revision that this member had applied at that time; nil if it does not remember.
-    public func revision(at wallMs: UInt64) -> UInt64? { engine.appliedTimes.revision(at: wallMs, nowMs: wallMilliseconds()) }
+    public func revision(at wallMs: UInt64) -> UInt64? {
+        engine.appliedTimes.revision(at: wallMs, asked: .init(now: Loop.now, wallMs: wallMilliseconds()))
+    }
 
     public func commitMs(of index: Index) -> UInt64? { engine.appliedTimes.commitMs(of: index) }
 }

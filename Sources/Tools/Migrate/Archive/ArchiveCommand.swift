@@ -33,6 +33,7 @@ extension ArchiveArguments: Tool {
         let catalog: Catalog
         var problems: [ArchiveError]
         var undated: [ClosedRange<UInt64>] = []
+        var jumps: [(from: ArchivePoint, to: ArchivePoint)] = []
         var isVerified = false
     }
 
@@ -85,7 +86,7 @@ extension ArchiveArguments: Tool {
                 done += bytes
                 bar.show(UInt64(done), of: UInt64(total), "verified \(ProgressBar.size(UInt64(done))) of \(timeline)")
             }
-            return Finding(catalog: catalog, problems: found.problems, undated: found.undated, isVerified: true)
+            return Finding(catalog: catalog, problems: found.problems, undated: found.undated, jumps: found.jumps, isVerified: true)
         }
     }
 
@@ -105,6 +106,7 @@ extension ArchiveArguments: Tool {
         guard action == .verify else { return lines }
         guard finding.isVerified else { return lines + ["  not verified: it is not under this key"] }
         lines += finding.undated.map { "  by revision only from \(WallTime.text($0.lowerBound)) to \(WallTime.text($0.upperBound))" }
+        lines += finding.jumps.map { "  the time jumps from \($0.from) to \($0.to): a clock was set, or the cluster was down" }
         return lines + [
             finding.problems.isEmpty ? "  verified: every object is intact" : "  DAMAGED: \(counted(finding.problems.count, "problem"))"
         ]
@@ -123,6 +125,7 @@ extension ArchiveArguments: Tool {
             ("bases", catalog.bases.count), ("log_objects", catalog.segments.count), ("bytes", catalog.bytes), ("spans", spans),
             ("verified", finding.isVerified && finding.problems.isEmpty), ("problems", finding.problems.map(\.description)),
             ("undated", finding.isVerified ? undated : nil),
+            ("time_jumps", finding.isVerified ? finding.jumps.map { JSONText.of([("from", $0.from.json), ("to", $0.to.json)]) } : nil),
         ])
     }
 }

@@ -49,7 +49,7 @@ struct RevertSource {
         if case .time(let ms) = target {
             guard let found = try revision(atMs: ms) else {
                 throw Failure(
-                    "no member remembers the revision at \(target): each has restarted since, or was cut off from the leader then",
+                    "no member remembers the revision at \(target): each has restarted since, was behind then, or has had a wrong clock",
                     hint: "give --to a revision from \(max(1, status.history.compacted)) to \(status.revision), or \(hint)")
             }
             (past.revision, past.timeMs) = (found, ms)
@@ -135,6 +135,10 @@ struct RevertSource {
     }
 
     private func revision(atMs ms: UInt64) throws(Failure) -> UInt64? {
-        try client.waiting { () async throws(ClientError) in try await client.revision(atMs: ms) }
+        let named = try client.waiting { () async throws(ClientError) in try await client.revisions(atMs: ms) }
+        guard let named, named.count > 1 else { return named?.upperBound }
+        throw Failure(
+            "the members' wall clocks disagree about \(WallTime.text(ms)): they name revisions \(named.lowerBound) to \(named.upperBound)",
+            hint: "give --to a revision; `swiftwater status` shows whose clock differs")
     }
 }

@@ -39,7 +39,8 @@ extension Installation {
         let (glance, identity) = (process.node.replica.glance(), process.node.identity)
         let applied = process.node.replica.record?.applied ?? []
         process.node.replica.record?.removeAll()
-        release.archivers[machine.number]?.times.note(process.node.replica, wallMs: machine.clock.wallMs(at: now))
+        let moment = Archiver.Moment(now: machine.clock.instant(at: now), wallMs: machine.clock.wallMs(at: now))
+        release.archivers[machine.number]?.times.note(process.node.replica, at: moment)
         hash.fold(now, machine.number, glance.lastIndex.rawValue)
         machine.volume.durableIndex = max(machine.volume.durableIndex, glance.durableIndex)
         machine.last.appliedIndex = glance.appliedIndex

@@ -9,6 +9,8 @@ struct VirtualClock {
     private var millionths: Int64 = 0
     /// What the wall clock adds to the monotonic one, in milliseconds since 1970.
     var wallOffset: Int64
+    /// By how much a fault has set the wall clock wrong, in milliseconds.
+    var wallError: Int64 = 0
 
     init(own: UInt64, wallOffset: Int64) {
         base = 0
@@ -19,7 +21,7 @@ struct VirtualClock {
     func instant(at time: UInt64) -> Instant { Instant(nanoseconds: own + elapsed(time - base)) }
 
     func wallMs(at time: UInt64) -> UInt64 {
-        UInt64(max(0, Int64(instant(at: time).nanoseconds / 1_000_000) + wallOffset))
+        UInt64(max(0, Int64(instant(at: time).nanoseconds / 1_000_000) + wallOffset + wallError))
     }
 
     /// When, on the run's time, this clock will have reached `instant`.

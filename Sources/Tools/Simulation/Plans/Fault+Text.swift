@@ -25,7 +25,7 @@ extension Fault: CustomStringConvertible {
         case .pause(let member, let time): "n\(member) stands still for \(time.shown)"
         case .drift(let member, let millionths, let time): "n\(member)'s clock drifts by \(millionths) ppm for \(time.shown)"
         case .leap(let member, let time): "n\(member)'s clock leaps ahead by \(time.shown)"
-        case .setWallClock(let member, let change): "n\(member)'s wall clock is set by \(change) ms"
+        case .setWallClock(let member, let error): "n\(member)'s wall clock is set \(error) ms from the true time"
         case .syncFails(let member, let after, let down): "a sync of n\(member) fails, after \(after) more; down for \(down.shown)"
         case .writeFails(let member, let after, let down): "a write of n\(member) fails, after \(after) more; down for \(down.shown)"
         case .full(let member, let room, let time): "n\(member)'s disk has \(room) bytes left for \(time.shown)"

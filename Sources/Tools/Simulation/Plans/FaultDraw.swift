@@ -67,8 +67,13 @@ struct FaultDraw {
         case .pause: .pause(target, lasting: span())
         case .drift: .drift(target, millionths: dice.number(-100_000...100_000), lasting: span())
         case .leap: .leap(target, dice.milliseconds(10...2_000))
-        default: .setWallClock(target, milliseconds: dice.number(-10_000_000...10_000_000))
+        default: .setWallClock(target, milliseconds: wallError())
         }
+    }
+
+    /// Right again, or wrong by seconds, hours or a year.
+    private mutating func wallError() -> Int {
+        dice.pick([0, 0, 0, 20_000, 7_200_000, 7_200_000, 31_536_000_000]) / 100 * dice.number(10...100) * dice.pick([-1, 1])
     }
 
     private mutating func diskFault(_ kind: Fault.Kind) -> Fault {

@@ -76,6 +76,7 @@ extension Plan {
         if dice.oneIn(8) { mixTimeouts() } else if dice.oneIn(6) { addSites() }
         if dice.oneIn(16) { slowAllDisks(to: dice.milliseconds(50...250)) }
         hasArchive = dice.oneIn(8)
+        if hasArchive, storm >= .seconds(12), !dice.oneIn(3) { slowDownLeaders() }
         copiesOnWrite = dice.oneIn(3) || aims.contains(.diskFull)
         oldLevel = dice.oneIn(4) ? FeatureLevel(UInt64(dice.number(1...Int(FeatureLevel.newest.rawValue) - 1))) : nil
     }
@@ -96,10 +97,27 @@ extension Plan {
         if dice.oneIn(8) { add(.addServer(members + 1, learner: true), at: start) }
         if dice.oneIn(8) { add(.drawn(.addServer, aim: nil, seed: dice.next()), at: start) }
         if dice.oneIn(8) { add(.drawn(.fallBehind, aim: .follower, seed: dice.next()), at: start) }
+        if hasArchive, groups.contains(.process), dice.oneIn(2) { drawWrongClocks(&dice) }
         beginsFull = dice.oneIn(2) && quotas != nil
         guard dice.oneIn(hasSites ? 2 : 8) else { return }
         for _ in 0..<dice.number(1...3) { add(.drawn(.setPriority, aim: nil, seed: dice.next()), at: start) }
         allowForPriorities()
+    }
+
+    /// The archive has the leader's times. One clock may be wrong from the start, and some are set while their members are down.
+    mutating func drawWrongClocks(_ dice: inout SplitMix64) {
+        if dice.oneIn(4) { add(.setWallClock(dice.number(1...members), milliseconds: dice.pick([-7_200_000, 7_200_000])), at: .zero) }
+        for _ in 0..<dice.number(1...4) {
+            let at = Interval.milliseconds(dice.next(below: max(1, storm.milliseconds)))
+            add(.drawn(.setWallClock, aim: dice.pick([.leader, .leader, .follower]), seed: dice.next()), at: at)
+            if dice.oneIn(3) { add(.drawn(.crash, aim: .leader, seed: dice.next()), at: at) }
+        }
+    }
+
+    /// Followers then apply some entries seconds before their leader does.
+    mutating func slowDownLeaders() {
+        addQuotas()
+        hasSlowLeaders = true
     }
 
     /// The lower of the election timeouts that are mixed.

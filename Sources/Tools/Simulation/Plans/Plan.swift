@@ -32,6 +32,8 @@ public struct Plan: Sendable {
     var quotas: ClosedRange<Int>?
     /// One in so many long entries takes a follower seconds, so that a snapshot may overtake it.
     var slowLongEntries: UInt64 = 8
+    /// A leader's long entries are slow too.
+    var hasSlowLeaders = false
     /// What one call between members may carry, in bytes.
     var maxCallBytes = 8 << 10
     public var parameters: Parameters

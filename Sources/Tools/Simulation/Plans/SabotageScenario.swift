@@ -91,6 +91,9 @@ extension Plan {
         }
         if sabotage.isOfScheduler { addFlood() }
         hasArchive = sabotage.isOfArchive
+        var archiveDice = SplitMix64(seed: Stream.archive.seed(of: seed, 1))
+        if [.retentionByWallClock, .clockStepNotArchived].contains(sabotage) { drawWrongClocks(&archiveDice) }
+        if sabotage == .slowLeaderOnTime { slowDownLeaders() }
         if sabotage.isOfInstallation {
             installations = sabotage.isOfStart ? [.mishandled] : [.installed, .automatic]
         }
@@ -174,7 +177,10 @@ extension Sabotage {
 
     fileprivate var isOfMemory: Bool { [.slowReaderKept, .stalledReaderSpared, .deletionNotCounted, .shortMemoryCompacts].contains(self) }
 
-    fileprivate var isOfArchive: Bool { [.uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime].contains(self) }
+    fileprivate var isOfArchive: Bool {
+        [.uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime].contains(self)
+            || [.retentionByWallClock, .clockStepNotArchived, .slowLeaderOnTime].contains(self)
+    }
 
     fileprivate var isOfInstallation: Bool {
         [.minorityFounds, .pledgeIgnored, .foundsBesideCluster, .reservationKept, .learnerPromotesItself, .promotedBehind].contains(self)

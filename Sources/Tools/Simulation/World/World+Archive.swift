@@ -35,7 +35,12 @@ final class SimulatedArchive {
     var awayUntil: UInt64 = 0
     /// When any member first applied each entry.
     var appliedMs: [UInt64] = []
+    /// When any member's log first reached each index.
+    var appendedMs: [UInt64] = []
     var ticks = 0
+    private(set) var hasWrongClocks = false
+    /// The largest error of a wall clock whose times can be mistaken for true times of the run.
+    private(set) var plausibleErrorMs: UInt64 = 0
 
     init(_ plan: Plan, members: Int) {
         dice = SplitMix64(seed: Stream.archive.seed(of: plan.seed))
@@ -47,6 +52,11 @@ final class SimulatedArchive {
         (limits.firstBackoff, limits.longestBackoff) = (.milliseconds(50), .milliseconds(300))
         limits.sabotage = plan.replicaLimits.sabotage
     }
+
+    func noteWallError(_ ms: Int) {
+        hasWrongClocks = hasWrongClocks || ms != 0
+        if ms.magnitude < 300_000 { plausibleErrorMs = max(plausibleErrorMs, UInt64(ms.magnitude)) }
+    }
 }
 
 // What `ArchiveRunner` does around an `Archiver`, with a store that is slow, away, and takes uploads from the dead.
@@ -54,16 +64,20 @@ extension World {
     var archiveMs: UInt64 { 1_700_000_000_000 + now / 1_000_000 }
 
     func moment(of member: Machine) -> Archiver.Moment {
-        Archiver.Moment(now: member.clock.instant(at: now), wallMs: archiveMs + UInt64(member.number) * 17 % SimulatedArchive.skewMs)
+        let rightMs = archiveMs + UInt64(member.number) * 17 % SimulatedArchive.skewMs
+        return Archiver.Moment(now: member.clock.instant(at: now), wallMs: UInt64(Int64(rightMs) + member.clock.wallError))
     }
 
     func tickArchive(_ shared: SimulatedArchive) {
         queue.add(.archiveTick, at: now + 100_000_000)
         if !isCalm, shared.dice.next(below: 200) == 0 { shared.awayUntil = now + shared.dice.next(below: 15_000_000_000) }
-        for member in members { advanceArchiver(of: member, shared) }
+        for member in members {
+            if isCalm { member.clock.wallError = 0 }
+            advanceArchiver(of: member, shared)
+        }
         shared.ticks += 1
         checkRememberedTimes(shared)
-        if shared.ticks.isMultiple(of: 150) { checkRestores(shared) }
+        if shared.ticks.isMultiple(of: shared.hasWrongClocks ? 40 : 150) { checkRestores(shared) }
     }
 
     /// After each turn.
@@ -72,8 +86,9 @@ extension World {
         if shared.processes[member.number]?.incarnation != member.incarnation {
             shared.processes[member.number] = .init(incarnation: member.incarnation, archiver: Archiver(cluster: 1, limits: shared.limits))
         }
-        let wallMs = moment(of: member).wallMs
-        shared.processes[member.number].update { $0.times.note(process.node.replica, wallMs: wallMs) }
+        while shared.appendedMs.count < process.node.replica.logEnds.last.rawValue { shared.appendedMs.append(archiveMs) }
+        let moment = moment(of: member)
+        shared.processes[member.number].update { $0.times.note(process.node.replica, at: moment) }
     }
 
     private func advanceArchiver(
@@ -87,7 +102,7 @@ extension World {
         change(&own, process)
         // Nobody may wait for an answer when the run ends.
         guard now + 500_000_000 < (plan.storm + plan.calm).nanoseconds else { return }
-        own.archiver.advance(process.node.replica, at: moment(of: member))
+        own.archiver.advance(process.node.replica, own.times, at: moment(of: member))
         process.node.replica.neededByArchive = own.archiver.neededEntry
         for event in exchange(&own.archiver.events, with: []) {
             note(member.number, "archive: \(event)")
@@ -125,8 +140,10 @@ extension World {
         if job.done == nil {
             let isShaky = !isCalm && shared.dice.next(below: 30) == 0
             shared.store.callsUntilOutage = !isCalm && now < shared.awayUntil ? 0 : isShaky ? Int(shared.dice.next(below: 5)) : nil
+            let removedBases = shared.store.removedBases
             job.done = job.job.run(on: shared.archive)
             shared.store.callsUntilOutage = nil
+            if shared.store.removedBases > removedBases { checkRetention(by: member, shared) }
             if case .stored(let object) = job.done { checkStored(object, by: member, shared) }
         }
         queue.add(.archiveJob, at: now + 1_000_000 + shared.dice.next(below: 50_000_000), number: shared.jobs.add(job))

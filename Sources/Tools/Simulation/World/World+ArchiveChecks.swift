@@ -15,21 +15,30 @@ extension World {
         do { try shared.archive.load(object, into: &keyspace) { _ in } } catch { report("archive", member, "stored a base: \(error)") }
     }
 
+    /// After a removal, the oldest base is still from before the retention period, whatever the wall clocks say.
+    func checkRetention(by member: Machine, _ shared: SimulatedArchive) {
+        guard let oldest = try? archiveCatalog(shared)?.bases.first?.end else { return report("archive", member, "removed every base") }
+        let periodMs = shared.limits.retention.milliseconds
+        var isOld = oldest.wallMs + periodMs <= archiveMs + SimulatedArchive.skewMs
+        if shared.hasWrongClocks {
+            // The other witnesses are monotonic clocks, which drift and leap, and the log's time begins with the proposal.
+            let ageMs = archiveMs - shared.appendedMs[Int(oldest.index.rawValue) - 1]
+            isOld = ageMs + ageMs / 10 + leapt / 1_000_000 + min(shared.plausibleErrorMs, 1_000) + SimulatedArchive.skewMs >= periodMs
+        }
+        if !isOld { report("archive", member, "has removed points that are not old enough: the archive begins at \(oldest)") }
+    }
+
     /// Restores the latest state, a revision of one span, and some times.
     func checkRestores(_ shared: SimulatedArchive) {
         do throws(ArchiveError) {
             guard let catalog = try archiveCatalog(shared), let span = catalog.spans.last else { return }
-            let cutoffMs = archiveMs - shared.limits.retention.milliseconds + SimulatedArchive.skewMs
-            guard shared.store.removedBases == 0 || catalog.bases.contains(where: { $0.end.wallMs <= cutoffMs }) else {
-                return report("archive", "retention has removed points that are not old enough: it begins at \(catalog.spans[0].first)")
-            }
             let reached = try restore(.latest, shared).point
             if reached.index != span.last.index { report("archive", "the latest restore ends at \(reached), not at \(span.last)") }
             let some = catalog.spans[Int(shared.dice.next(below: UInt64(catalog.spans.count)))]
             let revision = some.first.revision + shared.dice.next(below: some.last.revision - some.first.revision + 1)
             let found = try restore(.revision(revision), shared).point
             if found.revision != revision { report("archive", "a restore to revision \(revision) ends at \(found)") }
-            let firstMs = min(archiveMs - 1, catalog.spans[0].first.wallMs)
+            let firstMs = min(archiveMs - 1, shared.appliedMs[Int(catalog.spans[0].first.index.rawValue) - 1])
             for _ in 0..<3 { try checkRestore(at: firstMs + shared.dice.next(below: archiveMs - firstMs), shared) }
         } catch {
             report("archive", "a restore fails: \(error)")
@@ -46,7 +55,7 @@ extension World {
             guard error.kind == .notHeld else { throw error }
             return statistics.refusedRestores += 1
         }
-        if shared.appliedMs[Int(found.point.index.rawValue) - 1] > timeMs {
+        if shared.appliedMs[Int(found.point.index.rawValue) - 1] > timeMs + shared.plausibleErrorMs {
             report("archive", "a restore to \(WallTime.text(timeMs)) holds entry \(found.point.index), which was applied later")
         }
         // The archive's last entry may have been applied late, when later ones were committed already.
@@ -60,10 +69,10 @@ extension World {
     /// A revert from the history trusts any member that names a revision for a time. Paused members are asked too, because one that
     /// resumes answers waiting requests before its first turn.
     func checkRememberedTimes(_ shared: SimulatedArchive) {
-        let timeMs = archiveMs - shared.dice.next(below: 20_000)
+        let timeMs = archiveMs - shared.dice.next(below: shared.ticks.isMultiple(of: 2) ? 20_000 : 500)
         for member in members where member.isUp {
             guard let own = shared.processes[member.number], own.incarnation == member.incarnation,
-                let revision = own.times.revision(at: timeMs, nowMs: moment(of: member).wallMs),
+                let revision = own.times.revision(at: timeMs, asked: moment(of: member)),
                 let age = staleness(of: revision, at: timeMs, shared)
             else { continue }
             report("archive", member, "names revision \(revision) for \(WallTime.text(timeMs)), when it had been outdated for \(age) ms")
@@ -74,7 +83,7 @@ extension World {
     private func staleness(of revision: UInt64, at timeMs: UInt64, _ shared: SimulatedArchive) -> UInt64? {
         guard revision < oracle.indexOfRevision.count, oracle.indexOfRevision[Int(revision)] <= shared.appliedMs.count else { return nil }
         let nextMs = shared.appliedMs[oracle.indexOfRevision[Int(revision)] - 1]
-        return timeMs > nextMs + SimulatedArchive.unnoticedMs ? timeMs - nextMs : nil
+        return timeMs > nextMs + SimulatedArchive.unnoticedMs + shared.plausibleErrorMs ? timeMs - nextMs : nil
     }
 
     /// At the end of the calm it is whole, and holds all of the storm.
@@ -85,6 +94,8 @@ extension World {
                 return report("liveness", "the archive lacks entries of the storm at the end of the calm")
             }
             if let problem = try shared.archive.verify(catalog, progress: { _ in }).problems.first { report("archive", "\(problem)") }
+            // The clocks have been right throughout the calm. Only a small error leaves its times ambiguous.
+            if shared.hasWrongClocks, shared.plausibleErrorMs == 0 { _ = try restore(.time(archiveMs - 1_000), shared) }
         } catch {
             report("archive", "it cannot be verified: \(error)")
         }

@@ -33,8 +33,10 @@ extension World {
         // The storm's entries are quick in the calm, or a newcomer could not replay them all within `Plan.liveness`.
         let isCostly = long.entry.kind == .command && long.entry.index.rawValue > committedInStorm
         var duration = member.dice.next(below: isCostly ? 300_000_000 : 10_000_000)
-        let mayBeSlow = member.last.role != .leader && now + 5_000_000_000 < plan.storm.nanoseconds
-        if mayBeSlow, member.dice.next(below: plan.slowLongEntries) == 0 { duration *= 12 }
+        let mayBeSlow = now + 5_000_000_000 < plan.storm.nanoseconds
+        if mayBeSlow, member.last.role == .leader ? plan.hasSlowLeaders : member.dice.next(below: plan.slowLongEntries) == 0 {
+            duration *= 12
+        }
         if plan.ailment == .laggingFollower, member === patient.member, !isCalm { duration = Self.laggingLongEntry.nanoseconds }
         checkUnchanged(member)
         for freshness in [Freshness.local, .linearizable] where long.entry.kind == .command {

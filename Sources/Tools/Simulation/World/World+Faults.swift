@@ -183,7 +183,8 @@ extension World {
             leaptUntil = now + 2 * plan.parameters.electionTimeout.lowerBound.nanoseconds
             rearm(members[number - 1])
         case .setWallClock(let number, let milliseconds):
-            members[number - 1].clock.wallOffset += Int64(milliseconds)
+            members[number - 1].clock.wallError = Int64(milliseconds)
+            archive?.noteWallError(milliseconds)
         default: preconditionFailure("no fault of a process")
         }
     }

@@ -71,7 +71,7 @@ extension Installation {
         let moment = Archiver.Moment(now: time, wallMs: machine.clock.wallMs(at: now))
         change(&own.archiver, own.times, moment)
         machine.start?.instruct(&own.archiver)
-        own.archiver.advance(process.node.replica, at: moment)
+        own.archiver.advance(process.node.replica, own.times, at: moment)
         (process.node.replica.neededByArchive, own.archiver.events) = (own.archiver.neededEntry, [])
         for order in exchange(&own.archiver.orders, with: []) {
             switch order {
