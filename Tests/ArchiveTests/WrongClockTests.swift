@@ -64,7 +64,7 @@ struct WrongClockTests {
             let second = UInt64(10 * place)
             return object(.segment, Index(second + 1), term: Term(UInt64(place / 2 + 1)), logged: second, at: wall(second, error))
         }
-        #expect(ClockPeriod.all(of: ClockReading.all(of: objects, idleMarks: [], steps: [])).map(\.first.index) == [1, 21, 41])
+        #expect(ClockPeriod.all(of: WallReading.all(of: objects, idleMarks: [], steps: [])).map(\.first.index) == [1, 21, 41])
     }
 
     func oldestNeeded(_ objects: [ArchiveObject], _ steps: [ClockStep] = [], logged: UInt64, now: UInt64, old: Index = 0) -> Index? {

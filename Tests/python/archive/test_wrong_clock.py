@@ -1,19 +1,17 @@
 """A member whose wall clock jumps keeps its restore points, and names no wrong one."""
 
-import struct
-from pathlib import Path
+import time
 
 from archive_rig import FAST, now
+from wrong_clock import WrongClock
 
 
 def test_a_clock_that_was_a_year_ahead_costs_only_the_times_of_the_mistake(archiving):
-    library, error = archiving.directory / "wrong_clock.so", archiving.directory / "clock_error"
-    archiving.run("cc", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("wrong_clock.c"), status=0)
-    cluster, keys = archiving.cluster(*FAST, prefix=["env", f"LD_PRELOAD={library}", f"CLOCK_ERROR={error}"])
+    clock = WrongClock(archiving)
+    cluster, keys = archiving.cluster(*FAST, prefix=["env", *(f"{name}={value}" for name, value in clock.env.items())])
     times, revisions = {}, {}
     for value, days in [(b"before", 0), (b"during", 365), (b"after", 0)]:
-        error.with_suffix(".new").write_bytes(struct.pack("q", days * 86400))
-        error.with_suffix(".new").rename(error)
+        clock.set(days * 86400)
         # The member notices the step here, so it lies before the time that is taken next.
         keys.put(b"other", value)
         revisions[value], times[value] = keys.put(b"k", value), now()
@@ -27,3 +25,19 @@ def test_a_clock_that_was_a_year_ahead_costs_only_the_times_of_the_mistake(archi
     cluster.cli("revert", "k", "--to", times[b"during"], "--yes", status=2)
     assert archiving.restore("--at-revision", revisions[b"during"])[b"k"][0] == b"during"
     assert archiving.tool("archive", "verify", archiving.url).stdout.count("the time jumps") == 2
+
+
+def test_revert_refuses_a_time_about_which_the_members_clocks_disagree(cluster):
+    behind = cluster.followers()[0]
+    behind.kill()
+    behind.env |= WrongClock(cluster, seconds=-8).env
+    cluster.start().cli("set", "k", "meant", at=[behind])
+    cluster.cli("get", "k", at=[behind])
+    meant = now()
+    # The slow clock shows that time only after later writes.
+    end = time.monotonic() + 9
+    while time.monotonic() < end:
+        cluster.cli("set", "k", "later")
+        time.sleep(0.5)
+    assert "wall clocks disagree" in cluster.try_cli("revert", "k", "--to", meant, "--yes", status=2).stderr
+    assert cluster.cli("get", "k") == "later\n"

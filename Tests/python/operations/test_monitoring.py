@@ -25,6 +25,7 @@ from prometheus import ALERTS, Prometheus, promtool
 from rig import ROOT, named_threads
 from swiftwater.v1 import fault_pb2, fault_pb2_grpc
 from tls import Certificates
+from wrong_clock import WrongClock
 
 pytestmark = pytest.mark.suite(seconds=90, io_threads=2)
 GRAFANA = json.loads((ROOT / "packaging/monitoring/grafana.json").read_text())
@@ -229,9 +230,9 @@ def test_a_member_that_crashes_again_and_again(world):
 
 
 def test_a_wrong_clock(world):
-    world.run("cc", "-shared", "-fPIC", "-o", "clock.so", pathlib.Path(__file__).with_name("shifted_clock.c"), status=0)
+    clock = WrongClock(world, seconds=3600)
     world[1].kill()
-    world[1].env["LD_PRELOAD"] = world.directory / "clock.so"
+    world[1].env |= clock.env
     world[1].start().wait_until_ready()
     try:
         world.fires("ClockWrong", member="n2")
@@ -239,9 +240,7 @@ def test_a_wrong_clock(world):
         for command in "status", "health":
             true("the clock of n2 is 60 min ahead" in world.cli(command), f"{command} names the clock")
     finally:
-        world[1].kill()
-        del world[1].env["LD_PRELOAD"]
-        world[1].start()
+        clock.set(0)
     world.ends("ClockWrong")
 
 

@@ -1,20 +1,20 @@
 import Base
 
 /// A wall time that an object's name gives.
-struct ClockReading {
+struct WallReading {
     enum Kind { case entry, idleMark, beforeStep, afterStep }
 
     let kind: Kind
     let point: ArchivePoint
 
     /// In the order in which they were taken. `entries` are bases and segments. Readings before the first of those are left out.
-    static func all(of entries: [ArchiveObject], idleMarks: [ArchiveObject], steps: [ClockStep]) -> [ClockReading] {
-        var readings = entries.map { ClockReading(kind: .entry, point: $0.end) }
+    static func all(of entries: [ArchiveObject], idleMarks: [ArchiveObject], steps: [ClockStep]) -> [WallReading] {
+        var readings = entries.map { WallReading(kind: .entry, point: $0.end) }
         for step in steps {
             var point = ArchivePoint(index: step.index, term: step.term, logMs: 0, wallMs: step.fromMs, revision: step.revision)
-            readings.append(ClockReading(kind: .beforeStep, point: point))
+            readings.append(WallReading(kind: .beforeStep, point: point))
             point.wallMs = step.toMs
-            readings.append(ClockReading(kind: .afterStep, point: point))
+            readings.append(WallReading(kind: .afterStep, point: point))
         }
         readings += idleMarks.filter { mark in !steps.contains { $0.supersedes(mark) } }.map { .init(kind: .idleMark, point: $0.end) }
         let order = readings.indices.sorted {
@@ -44,7 +44,7 @@ struct ClockPeriod: Sendable {
     /// One of each segment and base, and both ends.
     private var points: [ArchivePoint] = []
 
-    private init(_ reading: ClockReading) {
+    private init(_ reading: WallReading) {
         first = reading.point
         firstDated = reading.kind == .afterStep ? first.index.next : first.index
         last = first
@@ -52,7 +52,7 @@ struct ClockPeriod: Sendable {
         add(reading)
     }
 
-    private mutating func add(_ reading: ClockReading) {
+    private mutating func add(_ reading: WallReading) {
         last = reading.point
         times = times.lowerBound...max(times.upperBound, last.wallMs)
         endsWithStep = reading.kind == .beforeStep
@@ -60,7 +60,7 @@ struct ClockPeriod: Sendable {
         if reading.kind == .idleMark { idleMarks.append(last) }
     }
 
-    static func all(of readings: [ClockReading]) -> [ClockPeriod] {
+    static func all(of readings: [WallReading]) -> [ClockPeriod] {
         let setBacks = zip(readings, readings.dropFirst()).filter { $0.point.wallMs.minus($1.point.wallMs) > skewMs }
         let wrongTimes = setBacks.flatMap { [$0.point.wallMs, $1.point.wallMs] }
         var periods: [ClockPeriod] = []
@@ -79,7 +79,7 @@ struct ClockPeriod: Sendable {
     }
 
     /// `loggedMs`: by how much the log's time has advanced since `last`. `wrongTimes`: from and to which a clock was set back.
-    private func continues(with reading: ClockReading, loggedMs: UInt64, wrongTimes: [UInt64]) -> Bool {
+    private func continues(with reading: WallReading, loggedMs: UInt64, wrongTimes: [UInt64]) -> Bool {
         let point = reading.point
         guard reading.kind != .afterStep, times.upperBound.minus(point.wallMs) <= Self.skewMs else { return false }
         // Within a term the writer records its steps, so time that the log has skipped was idle.
@@ -110,7 +110,7 @@ extension Archive {
         guard let end = catalog.end?.index else { return [] }
         let idleMarks = try objects(.idleMark, of: catalog.timeline, through: end)
         let steps = try clockSteps(of: catalog.timeline).filter { $0.index <= end }
-        return ClockPeriod.all(of: ClockReading.all(of: catalog.bases + catalog.chain, idleMarks: idleMarks, steps: steps))
+        return ClockPeriod.all(of: WallReading.all(of: catalog.bases + catalog.chain, idleMarks: idleMarks, steps: steps))
     }
 
     /// Omits what lies before the base that a restore to the target starts from.

@@ -22,7 +22,7 @@ struct Retention: Sendable {
         // A segment may have been stored in a later term than its last entry's, but not if an idle mark follows it.
         let idle = Set(idleMarks.map(\.end.index))
         let entries = bases + segments.filter { idle.contains($0.end.index) }
-        let ledMs = ledTimes(after: ClockReading.all(of: entries, idleMarks: idleMarks, steps: steps))
+        let ledMs = ledTimes(after: WallReading.all(of: entries, idleMarks: idleMarks, steps: steps))
         return bases.last { base in
             let wallAgeMs = nowMs.minus(base.end.wallMs)
             // A base that is dated in the future has no age by the wall clock.
@@ -34,7 +34,7 @@ struct Retention: Sendable {
 
     /// For each base, for how long leaders have run since. Unlike the log's time, it includes idle periods. The readings of one term
     /// are those of one process, which has recorded the steps of its clock.
-    private func ledTimes(after readings: [ClockReading]) -> [Index: Int64] {
+    private func ledTimes(after readings: [WallReading]) -> [Index: Int64] {
         var times: [Index: Int64] = [:]
         var sumMs: Int64 = 0
         for (earlier, later) in zip(readings, readings.dropFirst()).reversed() {
