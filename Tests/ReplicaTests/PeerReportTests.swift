@@ -29,11 +29,11 @@ struct PeerReportTests {
         return redials
     }
 
-    @Test("Another name and id mean a wrong address, and the report outlasts the connection by a few seconds")
+    @Test("Another name and id mean a wrong address, and the report outlasts the connection by a second")
     func wrongMember() throws {
         #expect(redials(answeredBy: other.replica!.node.hello(to: leader.id)))
         leader.input.heard.append(.disconnected(follower.id))
-        cluster.run(for: .seconds(1))
+        cluster.run(for: .milliseconds(800))
         let objection = try #require(leader.replica!.node.objections.first)
         #expect(objection.name == "n\(follower.number)" && objection.reason.contains("'n\(other.number)' answers at its address"))
         #expect(leader.complaints.last == objection.reason && !objection.reason.contains("replaced"))
@@ -50,6 +50,24 @@ struct PeerReportTests {
         hello.from = follower.id
         hello.name = "renamed"
         #expect(!redials(answeredBy: hello) && leader.isGreeted(follower.id))
+    }
+
+    @Test("A connection on which the peer never answers is replaced each second, and stays reported", arguments: [true, false])
+    func unidentifiedServer(hasSameName: Bool) {
+        var foreign = follower.replica!.node.hello(to: leader.id)
+        foreign.from = 99
+        let answer: Result<Hello, CallFailure> = hasSameName ? .success(foreign) : .failure(CallFailure("repairing", isUndone: true))
+        leader.input.heard += [.disconnected(follower.id), .connected(follower.id)]
+        var redialsAt: [UInt64] = []
+        for ms: UInt64 in [0, 500, 1_000] {
+            leader.input.heard.append(.greeted(follower.id, answer))
+            leader.step(now: cluster.now + .milliseconds(ms), obey: { if case .redial = $0 { redialsAt.append(ms) } })
+        }
+        leader.input.heard.append(.disconnected(follower.id))
+        leader.step(now: cluster.now + .milliseconds(1_100))
+        let isRefused = leader.replica!.node.isRefused(by: follower.id)
+        let objections = leader.replica!.node.objections.count
+        #expect(redialsAt == [1_000] && isRefused && objections == (hasSameName ? 1 : 0))
     }
 
     @Test("A message for another member is refused without a word of disks")

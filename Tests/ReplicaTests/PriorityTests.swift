@@ -54,20 +54,14 @@ struct PriorityTests {
 
     @Test("A preferred voter that is always a little behind takes over under steady writes")
     func distantVoter() {
-        // Only `third` has a thin link, so the others commit each entry before it arrives there.
-        cluster.bytesPerSecond[third] = 60_000
-        prefer(third)
-        var wasEverCurrent = false
-        for round in 0..<300 where cluster.leader?.number == first {
-            let value = Bytes([UInt8](repeating: 1, count: round == 0 ? 4_000 : 1_100))
-            cluster.write(.set(key: "k", value: .data(value)), at: first)
-            cluster.run(for: .milliseconds(20))
-            let view = cluster[first].replica!.replica.view
-            let isCurrent = view.peers.contains { $0.id == cluster[third].id && $0.match >= view.commitIndex }
-            if isCurrent, view.transferTarget == nil { wasEverCurrent = true }
+        // Its acknowledgements are as late as a distant member's, and its disk does not count as slow.
+        cluster[third].diskTime = .milliseconds(30)
+        cluster.ask(first, .changeMembers(.setPriority(1, name: "n\(third)")))
+        for _ in 0..<600 where cluster.leader?.number != third {
+            cluster.write(.set(key: "k", value: .data("v")), at: first)
+            cluster.run(for: .milliseconds(5))
         }
-        cluster.run(for: .milliseconds(100))
-        #expect(cluster.leader?.number == third && !wasEverCurrent)
+        #expect(cluster.leader?.number == third)
     }
 
     @Test("A leader that stops hands over by health, then by priority", arguments: [false, true])

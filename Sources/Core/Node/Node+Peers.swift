@@ -17,6 +17,7 @@ public struct Peer: Sendable {
     /// Since when it has not been greeted.
     var silentSince: Instant
     var isConnected = false
+    var connectedAt = Instant.zero
     /// Its committed log contradicts this member's.
     var isForked = false
     /// When it is greeted again; `.never` while nothing is wrong, or while it is being asked.
@@ -25,15 +26,12 @@ public struct Peer: Sendable {
     var complaint = ""
     /// Its last answer to a greeting on the present connection.
     var hello: Hello?
-    /// Who answered in its place on a connection that was closed for that reason, and when.
-    var misdirection: (reason: String, at: Instant)?
+    /// When a connection was last closed because this peer did not answer on it, and the objection to whoever did.
+    var redial: (at: Instant, objection: String?)?
     /// A quota has changed during this connection, so answers to later greetings count too.
     var exchangesQuota = false
     /// In a greeting of its own that came before its answer.
     var announcedQuota: Int?
-
-    /// Its process accepts connections, but the greeting failed.
-    public var isRefused: Bool { isConnected && !isGreeted && !complaint.isEmpty }
 
     init(_ member: Configuration.Member, now: Instant) {
         silentSince = now
@@ -99,8 +97,9 @@ extension Node {
 
     mutating func connected(_ id: MemberID, into effects: inout NodeEffects) {
         guard peer(id) != nil else { return }
-        update(id) {
+        update(id) { [now] in
             $0.isConnected = true
+            $0.connectedAt = now
             $0.isGreeted = false
             $0.greetAt = .never
         }
@@ -118,14 +117,24 @@ extension Node {
         guard let peer = peer(id), peer.isConnected else { return }
         guard !peer.isGreeted else { return takeQuota(of: id, from: answer, &turn) }
         switch answer {
-        case .failure(let failure): complain(id, "failed the peer handshake: \(failure.reason)", into: &effects)
-        case .success(let hello) where hello.from != id && hello.name != peer.name: redial(id, answeredBy: hello, into: &effects)
+        case .failure(let failure):
+            complain(id, "failed the peer handshake: \(failure.reason)", into: &effects)
+            if peer.hello?.from != id, isRedialDue(peer) { redial(id, objection: nil, into: &effects) }
+        case .success(let hello) where hello.from != id && hello.name != peer.name:
+            // The peer's address has changed hands. That says nothing about the peer or its disk.
+            let cluster = hello.cluster == identity.cluster || hello.cluster == 0 ? "" : " of cluster \(hello.cluster)"
+            let objection = "cannot be reached, because '\(hello.name.abridged)'\(cluster) answers at its address: check DNS if this lasts"
+            complain(id, objection, into: &effects)
+            redial(id, objection: objection, into: &effects)
         case .success(let hello):
             update(id) {
                 $0.hello = hello
-                $0.misdirection = nil
+                $0.redial = nil
             }
-            if let objection = objection(to: hello, from: id) { return complain(id, objection, into: &effects) }
+            if let objection = objection(to: hello, from: id) {
+                if hello.from != id, isRedialDue(peer) { redial(id, objection: objection, into: &effects) }
+                return complain(id, objection, into: &effects)
+            }
             let disputed = replica.succession.entries(contradictedBy: hello.succession)
             note(id, contradicts: disputed, into: &effects)
             if let first = disputed?.lowerBound {
@@ -150,19 +159,27 @@ extension Node {
         }
     }
 
-    /// The peer's address has changed hands. That says nothing about the peer or its disk.
-    private mutating func redial(_ id: MemberID, answeredBy hello: Hello, into effects: inout NodeEffects) {
-        let cluster = hello.cluster == identity.cluster || hello.cluster == 0 ? "" : " of cluster \(hello.cluster)"
-        let reason = "cannot be reached, because '\(hello.name.abridged)'\(cluster) answers at its address: check DNS if this lasts"
-        complain(id, reason, into: &effects)
-        update(id) { [now] in $0.misdirection = (reason, now) }
+    /// A member that is starting does not say who it is, and another cluster may use the same names. Either may have the peer's old address.
+    private func isRedialDue(_ peer: Peer) -> Bool { now - peer.connectedAt >= limits.searchPause }
+
+    private mutating func redial(_ id: MemberID, objection: String?, into effects: inout NodeEffects) {
+        update(id) { [now] in $0.redial = (now, objection) }
         if limits.sabotage != .wrongMemberKept { effects.orders.append(.redial(id)) }
+    }
+
+    /// What was learned on a connection holds until the next one has had time to answer.
+    private func isRedialing(_ peer: Peer) -> Bool { peer.redial.map { now - $0.at < limits.searchPause } ?? false }
+
+    /// A process accepts connections at the peer's address, but the greeting failed.
+    public func isRefused(by id: MemberID) -> Bool {
+        guard let peer = peer(id), !peer.isGreeted, !peer.complaint.isEmpty else { return false }
+        return peer.isConnected || isRedialing(peer)
     }
 
     /// Why this member cannot work with some peers that answer it. Founders that have yet to meet only need time.
     public var objections: [(name: String, reason: String)] {
         peers.filter { replica.configuration[$0.id] != nil }.compactMap { peer in
-            if let (reason, at) = peer.misdirection, now - at < limits.callPatience { return (peer.name, reason) }
+            if isRedialing(peer), let objection = peer.redial?.objection { return (peer.name, objection) }
             guard let hello = peer.hello, hello.cluster != 0 && !hello.isStarting || hello.from != peer.id else { return nil }
             return (objection(to: hello, from: peer.id) ?? objection(toLevelOf: hello)).map { (peer.name, $0) }
         }

@@ -10,7 +10,7 @@ public enum Order: Sendable {
     /// Keep a connection to this member until `disconnect`; `Heard.connected` tells each time that one is made.
     case connect(MemberID, address: String)
     case disconnect(MemberID)
-    /// Another member has answered on this one's connection. Close it, and resolve the name again for the next one.
+    /// This member has not answered on its connection, but something else has. Close it, and resolve the name again for the next one.
     case redial(MemberID)
     /// Send a message that fills several packets, on a connection of its own. Answered by `Heard.probed`.
     case probe(MemberID, address: String)

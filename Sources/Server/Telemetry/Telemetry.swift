@@ -199,7 +199,7 @@ public final class Telemetry {
             var peer = MemberReport.Peer(id: member.id, name: member.name, address: member.clientAddress)
             if let connection = engine.node.peer(member.id) {
                 peer.isConnected = connection.isGreeted
-                peer.isRefused = connection.isRefused
+                peer.isRefused = engine.node.isRefused(by: connection.id)
                 peer.httpAddress = connection.httpAddress
             }
             if let progress = view.peers.first(where: { $0.id == member.id }) {

@@ -16,7 +16,7 @@ extension Cluster {
 
     private func problem(of member: Configuration.Member, in view: View) -> HealthCheck.PeerProblem? {
         if member.id == view.id { return engine.node.replica.isDiskFull ? .diskFull : nil }
-        guard engine.node.reaches(member.id) else { return engine.node.peer(member.id)?.isRefused == true ? .notServing : .unreachable }
+        guard engine.node.reaches(member.id) else { return engine.node.isRefused(by: member.id) ? .notServing : .unreachable }
         // Only a leader hears from the others regularly.
         guard let peer = view.peers.first(where: { $0.id == member.id }) else { return nil }
         if loop.now - peer.lastContact > engine.node.replica.electionTimeout.upperBound { return .unreachable }
