@@ -10,7 +10,7 @@ extension Raft {
         let own = configuration[id]?.priority ?? 0
         let preferred = peers.indices.filter { place in
             let priority = effectivePriority(place)
-            let outranks = priority > own || priority == own && sabotage == .equalPriorityLeads
+            let outranks = priority > own || priority == own && own > 0 && sabotage == .equalPriorityLeads
             return outranks && !peers[place].cannotCall && hasServedProbation(place)
         }
         guard let best = preferred.max(by: { peers[$0].priority < peers[$1].priority }) else { return }

@@ -34,7 +34,7 @@ extension Plan {
             }
             at = at + dice.milliseconds(mix.meanPauseMs / 8...mix.meanPauseMs * 15 / 8)
         }
-        if faults.contains(where: { $0.fault.kind == .setPriority }) { allowForPriorities() }
+        if mix.kinds.contains(where: { $0.value == .setPriority }) { allowForPriorities() }
     }
 
     /// Bits that flip between members, and disks that fall seconds behind before their machines lose power.

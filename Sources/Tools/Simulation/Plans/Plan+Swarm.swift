@@ -39,6 +39,8 @@ extension Plan {
             drawFeatures(&dice, for: aim.map { [$0] } ?? aims, isLong: isLong)
             drawFaults(isLong ? FaultMix(of: groups) : fewFaults(&dice, aims: aim.map { [$0] } ?? aims))
             drawPreparation(&dice)
+            // Within the length that the seed draws, so that a shorter storm has the same faults as far as it goes.
+            if hasArchive, dice.oneIn(2) { drawWrongClocks(within: length, &dice) }
         case .installation: installations = [dice.pick([.installed, .automatic, .mishandled, .mishandled])]
         case .ailment where dice.oneIn(8):
             self.storm = .seconds(8)
@@ -76,7 +78,7 @@ extension Plan {
         if dice.oneIn(8) { mixTimeouts() } else if dice.oneIn(6) { addSites() }
         if dice.oneIn(16) { slowAllDisks(to: dice.milliseconds(50...250)) }
         hasArchive = dice.oneIn(8)
-        if hasArchive, storm >= .seconds(12), !dice.oneIn(3) { slowDownLeaders() }
+        if hasArchive, dice.oneIn(2) { slowDownLeaders() }
         copiesOnWrite = dice.oneIn(3) || aims.contains(.diskFull)
         oldLevel = dice.oneIn(4) ? FeatureLevel(UInt64(dice.number(1...Int(FeatureLevel.newest.rawValue) - 1))) : nil
     }
@@ -97,7 +99,6 @@ extension Plan {
         if dice.oneIn(8) { add(.addServer(members + 1, learner: true), at: start) }
         if dice.oneIn(8) { add(.drawn(.addServer, aim: nil, seed: dice.next()), at: start) }
         if dice.oneIn(8) { add(.drawn(.fallBehind, aim: .follower, seed: dice.next()), at: start) }
-        if hasArchive, groups.contains(.process), dice.oneIn(2) { drawWrongClocks(&dice) }
         beginsFull = dice.oneIn(2) && quotas != nil
         guard dice.oneIn(hasSites ? 2 : 8) else { return }
         for _ in 0..<dice.number(1...3) { add(.drawn(.setPriority, aim: nil, seed: dice.next()), at: start) }
@@ -105,10 +106,10 @@ extension Plan {
     }
 
     /// The archive has the leader's times. One clock may be wrong from the start, and some are set while their members are down.
-    mutating func drawWrongClocks(_ dice: inout SplitMix64) {
+    mutating func drawWrongClocks(within length: Interval, _ dice: inout SplitMix64) {
         if dice.oneIn(4) { add(.setWallClock(dice.number(1...members), milliseconds: dice.pick([-7_200_000, 7_200_000])), at: .zero) }
         for _ in 0..<dice.number(1...4) {
-            let at = Interval.milliseconds(dice.next(below: max(1, storm.milliseconds)))
+            let at = Interval.milliseconds(dice.next(below: length.milliseconds))
             add(.drawn(.setWallClock, aim: dice.pick([.leader, .leader, .follower]), seed: dice.next()), at: at)
             if dice.oneIn(3) { add(.drawn(.crash, aim: .leader, seed: dice.next()), at: at) }
         }

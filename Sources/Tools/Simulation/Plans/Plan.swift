@@ -54,6 +54,8 @@ public struct Plan: Sendable {
     var hasFlood = false
     /// These run in place of a storm.
     var installations: [Installation.Kind] = []
+    /// Whether the operator's episodes begin with a wrong clock wherever they can.
+    var misdatesPods = false
     /// Whether the members write an archive, which is restored from during the run.
     var hasArchive = false
     /// Whether a full disk also refuses to overwrite.

@@ -92,11 +92,12 @@ extension Plan {
         if sabotage.isOfScheduler { addFlood() }
         hasArchive = sabotage.isOfArchive
         var archiveDice = SplitMix64(seed: Stream.archive.seed(of: seed, 1))
-        if [.retentionByWallClock, .clockStepNotArchived].contains(sabotage) { drawWrongClocks(&archiveDice) }
+        if [.retentionByWallClock, .clockStepNotArchived].contains(sabotage) { drawWrongClocks(within: sabotage.storm, &archiveDice) }
         if sabotage == .slowLeaderOnTime { slowDownLeaders() }
         if sabotage.isOfInstallation {
             installations = sabotage.isOfStart ? [.mishandled] : [.installed, .automatic]
         }
+        misdatesPods = sabotage == .futureTimeTrusted
         if sabotage == .equalPriorityLeads { allowForPriorities() }
         if sabotage == .ownSilence { mixTimeouts() }
         if let conditions = sabotage.conditions { addTrial(conditions) }

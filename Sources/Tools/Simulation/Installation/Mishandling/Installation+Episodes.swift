@@ -10,7 +10,7 @@ import Start
 extension Installation {
     func firstEpisode() -> [Step] {
         release.slots = (1...5).map { _ in addMachine() }
-        release.hasArchive = !oneIn(4)
+        release.hasArchive = !oneIn(4) && !plan.misdatesPods
         for machine in release.slots { machine.flags.token = "production" }
         if oneIn(2) { release.choice = oneIn(2) ? "force-of-last-year" : "restore-of-last-year" }
         let count = oneIn(4) ? leaveEtcdData() : [1, 1, 3, 3, 3, 5][Int(dice.next(below: 6))]
@@ -39,6 +39,7 @@ extension Installation {
     private func episode() -> [Step] {
         let (pods, one) = (release.pods, release.pods[Int(dice.next(below: UInt64(release.count)))])
         let some = oneIn(3) ? pods : oneIn(2) ? [one] : pods.filter { $0 === one || oneIn(2) }
+        if plan.misdatesPods, release.count >= 3 { return misdating(one) }
         // Growing matters most to a lone member, and forcing where only peers can tell of a successor.
         let likeliest: UInt64? = release.count == 1 ? 5 : release.hasArchive ? nil : 8
         switch (oneIn(3) ? likeliest : nil) ?? dice.next(below: 18) {
