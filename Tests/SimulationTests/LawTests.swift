@@ -42,4 +42,11 @@ struct LawTests {
         #expect(poor.shortfall(from: good, at: [0, 1]) == "member 1 answers 6 writes instead of 16")
         #expect(poor.shortfall(from: good, at: [1], of: [.read]) == nil)
     }
+
+    @Test("A leader with a hung disk may wait longer when its quorum needs a slow disk")
+    func hungLeaderBesideSlowQuorum() {
+        let plan = Plan(.laws, seed: 9_900_004_190)
+        #expect(plan.trial?.conditions.first == .hungDiskAndShortOfMemory && plan.trial?.conditions.count { $0 == .slowDisk } == 2)
+        #expect(violation(plan) == nil)
+    }
 }

@@ -230,9 +230,10 @@ extension World {
         // One that stands still notices nothing.
         let goesOn = isStuck && glance.durableIndex == before.durable && now < before.turn + 400_000_000
         member.last.stuck = (glance.durableIndex, goesOn ? before.since : now, now)
+        guard goesOn, now >= before.since + 3_000_000_000 else { return }
         // It takes others' disks for better when they have written an entry, and waits for twice as long again.
-        let patience = 3_000_000_000 + 4 * (plan.syncsTake?.nanoseconds ?? 0)
-        guard goesOn, now >= before.since + patience else { return }
+        let slowestSync = members.reduce(plan.syncsTake ?? .zero) { max($0, $1.syncDelay) }
+        guard now >= before.since + 3_000_000_000 + 4 * slowestSync.nanoseconds else { return }
         report("stuck-leader", member, "leads while its disk has not got beyond entry \(glance.durableIndex) for 3 s")
     }
 
