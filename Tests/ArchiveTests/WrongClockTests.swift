@@ -67,6 +67,17 @@ struct WrongClockTests {
         #expect(ClockPeriod.all(of: WallReading.all(of: objects, idleMarks: [], steps: [])).map(\.first.index) == [1, 21, 41])
     }
 
+    @Test("A clock that is set back before its leader has stored a segment may have shown the repeated times too")
+    func stepBeforeFirstSegment() {
+        let objects = [
+            object(.base, 1, logged: 0, at: wall(0, -Self.hour)), object(.segment, 30, term: 2, logged: 30, at: wall(30, -10_000)),
+        ]
+        let step = ClockStep(index: 20, term: 2, number: 1, revision: 20, sinceMs: wall(20), fromMs: wall(20), toMs: wall(10))
+        let periods = ClockPeriod.all(of: WallReading.all(of: objects, idleMarks: [], steps: [step]))
+        #expect(periods.map { $0.mayBegin(by: wall(15)) } == [false, true, false])
+        #expect(periods.map { $0.times.contains(wall(15)) } == [false, false, true])
+    }
+
     func oldestNeeded(_ objects: [ArchiveObject], _ steps: [ClockStep] = [], logged: UInt64, now: UInt64, old: Index = 0) -> Index? {
         func all(_ kind: ArchiveObject.Kind) -> [ArchiveObject] { objects.filter { $0.kind == kind } }
         return Retention(periodMs: 100_000, nowMs: now, lastIndex: 9, logMs: wall(logged), oldThrough: old)

@@ -34,6 +34,8 @@ struct ClockPeriod: Sendable {
     let first: ArchivePoint
     /// The first entry that this clock dates.
     let firstDated: Index
+    /// Its clock may have dated entries from this time on. Names give only the ends of segments, so `first` comes later.
+    private(set) var earliestMs: UInt64
     private(set) var last: ArchivePoint
     private(set) var times: ClosedRange<UInt64>
     private(set) var idleMarks: [ArchivePoint] = []
@@ -47,6 +49,7 @@ struct ClockPeriod: Sendable {
     private init(_ reading: WallReading) {
         first = reading.point
         firstDated = reading.kind == .afterStep ? first.index.next : first.index
+        earliestMs = first.wallMs
         last = first
         times = first.wallMs...first.wallMs
         add(reading)
@@ -65,15 +68,22 @@ struct ClockPeriod: Sendable {
         let wrongTimes = setBacks.flatMap { [$0.point.wallMs, $1.point.wallMs] }
         var periods: [ClockPeriod] = []
         var logMs: UInt64 = 0
-        for reading in readings {
+        for (place, reading) in readings.enumerated() {
+            let loggedBeforeMs = logMs
             let loggedMs = max(reading.point.logMs, logMs) - logMs
             logMs += loggedMs
             if periods.last?.continues(with: reading, loggedMs: loggedMs, wrongTimes: wrongTimes) == true {
                 periods[periods.count - 1].add(reading)
                 continue
             }
-            if !periods.isEmpty { periods[periods.count - 1].next = reading.point }
-            periods.append(ClockPeriod(reading))
+            var period = ClockPeriod(reading)
+            if !periods.isEmpty {
+                periods[periods.count - 1].next = reading.point
+                // A step has no log time, but the next entry's is no earlier.
+                let nextLogMs = readings[place...].first { $0.kind == .entry }?.point.logMs ?? logMs
+                if reading.kind != .afterStep { period.earliestMs = period.earliestMs.shifted(by: min(0, loggedBeforeMs.minus(nextLogMs))) }
+            }
+            periods.append(period)
         }
         return periods
     }
@@ -100,6 +110,9 @@ struct ClockPeriod: Sendable {
         point.index <= first.index || point.wallMs <= timeMs && dates(point.index, wallMs: point.wallMs)
     }
 
+    /// Whether its clock may have shown that time before its first reading.
+    func mayBegin(by timeMs: UInt64) -> Bool { earliestMs <= timeMs && timeMs < first.wallMs }
+
     /// For a refusal: the last known point by that time.
     func point(at timeMs: UInt64) -> ArchivePoint { points.last { $0.wallMs <= timeMs } ?? first }
 }
@@ -124,8 +137,9 @@ extension Archive {
         let silenceMs = timeline.keyID == cipher?.keyID ? try claim(of: timeline)?.silenceMs ?? 0 : 0
         let holders = begun.filter { ms.minus($0.times.upperBound) <= ($0.next == nil ? Int64(clamping: silenceMs) : 0) }
         whole.period = holders.first ?? begun.max { $0.times.upperBound < $1.times.upperBound }
-        if holders.count > 1 {
-            let points = holders.map { "\($0.point(at: ms))" }.joined(separator: " and ")
+        let rivals = periods.filter { $0.mayBegin(by: ms) && $0.firstDated < holders.first?.firstDated ?? 0 } + holders
+        if rivals.count > 1 {
+            let points = rivals.map { "\($0.point(at: ms))" }.joined(separator: " and ")
             whole.doubt = "\(target) is ambiguous in \(timeline): a wall clock was set back. The nearest points are \(points)"
         } else if whole.period == nil {
             whole.doubt = "\(target) is before the start of the archive. The earliest point is \(periods[0].first)"
