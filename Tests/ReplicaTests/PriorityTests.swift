@@ -107,6 +107,21 @@ struct PriorityTests {
         }
     }
 
+    @Test("Distant survivors that notice their leader's death together do not split the vote")
+    func crossingPreVotes() {
+        prefer(first)
+        prefer(second)
+        cluster.delay = { _ in .milliseconds(35) }
+        cluster.run(for: .seconds(1))
+        let term = cluster[first].replica!.replica.term
+        cluster[first].crash(.everything, &cluster.random)
+        cluster.run(for: .milliseconds(50))
+        for survivor in [second, third] { cluster[survivor].turn.hungUp.append(cluster[first].id) }
+        let winner = cluster.electLeader()
+        let nextTerm = winner.replica!.replica.term
+        #expect(winner.number == second && nextTerm == term.next)
+    }
+
     @Test("An operator's transfer lasts five minutes, or until the priorities change", arguments: [false, true])
     func chosenLeader(changesPriority: Bool) throws {
         prefer(first)

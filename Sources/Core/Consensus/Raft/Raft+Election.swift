@@ -227,6 +227,7 @@ extension Raft {
             // Changes neither term nor vote nor timer: it is an opinion.
             if sabotage == .preVoteTakesVote { (hardState.votedFor, hardStateChanged) = (message.from, true) }
             send(reply, to: message.from, term: message.term, into: &effects)
+            if role == .preCandidate, electorate.hasPriorities { withdraw(for: message.from) }
         } else {
             if hardState.votedFor == nil {
                 hardState.votedFor = message.from

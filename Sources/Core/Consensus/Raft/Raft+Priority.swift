@@ -1,6 +1,6 @@
 @_spi(Sabotage) import Base
 
-/// Of the healthy voters, the one with the highest priority leads. Priorities decide no election: the leader hands over (3.10).
+/// Of the healthy voters, the one with the highest priority leads. Any voter can win an election, and then hands over (3.10).
 /// See docs/internals/decisions/consensus.md.
 extension Raft {
     /// With each heartbeat, while some voter has a priority.
@@ -33,6 +33,12 @@ extension Raft {
     private func hasServedProbation(_ place: Int) -> Bool {
         guard let since = peers[place].steadySince else { return false }
         return now - since >= probations.length(of: peers[place].id, at: now, parameters)
+    }
+
+    /// On a long link, two members' pre-votes cross, and both would campaign and split the vote. So the one with the lower priority gives
+    /// up this round. Its timer keeps running, in case the other cannot win.
+    mutating func withdraw(for candidate: MemberID) {
+        if configuration[candidate]?.priority ?? 0 > configuration[id]?.priority ?? 0 { role = .follower }
     }
 
     /// This member begins to follow `leader`.
