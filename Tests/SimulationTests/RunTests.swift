@@ -18,6 +18,11 @@ struct RunTests {
         #expect(result.statistics.succeeded > result.statistics.operations * 9 / 10)
     }
 
+    @Test("A run does not end while its last commit is on its way to a distant site")
+    func lateCommit() {
+        #expect(run(Recipe(seed: 9_900_014_561).plan).violation == nil)
+    }
+
     @Test("Storms of each group, and of all, break nothing", arguments: [FaultGroups.network, .process, .disk, .membership, .all])
     func storms(groups: FaultGroups) {
         for seed: UInt64 in 1...2 {

@@ -56,8 +56,10 @@ extension World {
     func demandAgreement() {
         // A leader may have written a moment ago without being asked, as a lease has ended or time must go on: the others hear of the
         // commit with the next heartbeat. A snapshot mark may follow that entry.
+        // It can write several at once, so a commit that may still be on its way to a distant site is awaited whatever its size.
+        let excused = now - lastCommitAt < 200_000_000 ? Int.max : 2
         let isNews = members.contains {
-            $0.isUp && 1...2 ~= oracle.committed.count - Int($0.process?.node.replica.appliedIndex.rawValue ?? 0)
+            $0.isUp && 1...excused ~= oracle.committed.count - Int($0.process?.node.replica.appliedIndex.rawValue ?? 0)
         }
         // On slow disks, a client's last retry may still be on its way through the log.
         let isAnswering = members.contains { $0.isUp && $0.calls.count > 0 }

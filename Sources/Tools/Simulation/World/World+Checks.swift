@@ -108,6 +108,7 @@ extension World {
                         "durable-quorum", member,
                         "commits entry \(index) of term \(term), which is durable on \(copies) of \(voters.count) voters")
                 }
+                lastCommitAt = now
                 if oracle.commit(index, term, in: glance.term.rawValue, by: voters) { publish(oracle.inForce) }
                 if let operation = oracle.operation(at: index, term), !oracle.hasAllowance(at: index, term) {
                     checkOnce(operation, at: index)

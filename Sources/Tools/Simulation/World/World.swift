@@ -18,6 +18,8 @@ final class World: Fleet {
     @exclusivity(unchecked) var isCalm = false
     /// How many entries were committed when the calm began.
     var committedInStorm = 0
+    /// When the latest entry was committed.
+    var lastCommitAt: UInt64 = 0
     /// Until then leases prove nothing: a clock has leapt.
     var leaptUntil: UInt64 = 0
     /// By how much clocks have leapt, all together.
