@@ -23,6 +23,11 @@ struct RunTests {
         #expect(run(Recipe(seed: 9_900_014_561).plan).violation == nil)
     }
 
+    @Test("A restarted member that follows a new leader starts no watch before a write that it has acknowledged")
+    func watchAfterRestart() {
+        #expect(run(Recipe(seed: 9_900_017_639).plan).violation == nil)
+    }
+
     @Test("Storms of each group, and of all, break nothing", arguments: [FaultGroups.network, .process, .disk, .membership, .all])
     func storms(groups: FaultGroups) {
         for seed: UInt64 in 1...2 {

@@ -80,7 +80,7 @@ extension Replica {
     /// The revision after which a watch of etcd's API starts: this member's own, or that of a write which it has acknowledged and not
     /// yet applied. Nil while the member may be too far behind, and has to ask the leader.
     public var watchStart: UInt64? {
-        let isBehind = isWarmingUp || hasBacklog || isFarBehind || core.now < forwarder.mayLagUntil
+        let isBehind = !applier.coversEarlierRuns || hasBacklog || isFarBehind || core.now < forwarder.mayLagUntil
         return featureLevel < .history || isBehind ? nil : max(revision, forwarder.newestRevision)
     }
 

@@ -20,6 +20,9 @@ struct Applier: ~Copyable {
     private var applying: (through: Index, since: Instant, expiry: Instant) = (0, .zero, .zero)
     /// This member fell far behind in applying while it followed, and has not caught up since.
     private(set) var hasBacklog = false
+    /// This member has applied all that it acknowledged before it started. The end of its replay does not prove that: the crash may
+    /// have taken the end of its log, and a new leader's commit index lags until the leader commits an entry of its own term.
+    private(set) var coversEarlierRuns = false
     /// The last write of a client that this process has applied.
     var lastWrite = LogPosition(index: 0, term: 0)
     /// See `owesRest`: when the last costly turn began, and the end of the rest after it.
@@ -123,10 +126,12 @@ struct Applier: ~Copyable {
 
     /// A new leader may have cut the log short of `replayEnd`.
     mutating func noteEndOfReplay(_ room: borrowing DiskRoom, _ core: borrowing ReplicaCore) {
-        guard let end = replayEnd, room.isFollowing(core),
+        if let end = replayEnd, room.isFollowing(core),
             core.keyspace.appliedIndex >= max(min(end, core.raft.lastIndex), core.raft.knownCommit)
-        else { return }
-        replayEnd = nil
+        {
+            replayEnd = nil
+        }
+        if !coversEarlierRuns, !isWarmingUp { coversEarlierRuns = core.raft.term(at: core.keyspace.appliedIndex) == core.raft.term }
     }
 
     /// A member that was cut off, or whose disk hung, has a backlog like one that restarts.
