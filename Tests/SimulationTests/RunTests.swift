@@ -28,6 +28,11 @@ struct RunTests {
         #expect(run(Recipe(seed: 9_900_017_639).plan).violation == nil)
     }
 
+    @Test("A restore to just before the first base is refused if a clock was set back over that time")
+    func restoreBeforeFirstBase() {
+        #expect(run(Recipe(seed: 9_920_000_993).plan).violation == nil)
+    }
+
     @Test("Storms of each group, and of all, break nothing", arguments: [FaultGroups.network, .process, .disk, .membership, .all])
     func storms(groups: FaultGroups) {
         for seed: UInt64 in 1...2 {

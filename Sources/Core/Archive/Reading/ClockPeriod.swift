@@ -77,7 +77,10 @@ struct ClockPeriod: Sendable {
                 continue
             }
             var period = ClockPeriod(reading)
-            if !periods.isEmpty {
+            if periods.isEmpty {
+                // The first base is dated after its entries, and this clock showed the moments before it too.
+                period.earliestMs = period.earliestMs.shifted(by: -skewMs)
+            } else {
                 periods[periods.count - 1].next = reading.point
                 // A step has no log time, but the next entry's is no earlier.
                 let nextLogMs = readings[place...].first { $0.kind == .entry }?.point.logMs ?? logMs
