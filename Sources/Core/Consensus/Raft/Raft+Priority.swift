@@ -36,9 +36,11 @@ extension Raft {
     }
 
     /// On a long link, two members' pre-votes cross, and both would campaign and split the vote. So the one with the lower priority gives
-    /// up this round. Its timer keeps running, in case the other cannot win.
+    /// up this round. It tries again after an election timeout, in case the other cannot win.
     mutating func withdraw(for candidate: MemberID) {
-        if configuration[candidate]?.priority ?? 0 > configuration[id]?.priority ?? 0 { role = .follower }
+        guard configuration[candidate]?.priority ?? 0 > configuration[id]?.priority ?? 0 else { return }
+        role = .follower
+        electionDeadline = max(electionDeadline, now + parameters.electionTimeout.lowerBound)
     }
 
     /// This member begins to follow `leader`.
