@@ -45,7 +45,7 @@ struct RunTests {
     @Test("Storms cut the power of members whose store is ahead of their log, and corrupt messages")
     func sickness() {
         var total = Statistics()
-        for seed: UInt64 in 1...20 where total.powerCutsAheadOfLog == 0 || total.corruptMessages == 0 {
+        for seed: UInt64 in 1...100 where total.powerCutsAheadOfLog == 0 || total.corruptMessages == 0 {
             let result = run(Plan(seed: seed, storm: .seconds(60)))
             #expect(result.violation == nil, "seed \(seed)")
             total.add(result.statistics)
