@@ -49,4 +49,13 @@ struct LawTests {
         #expect(plan.trial?.conditions.first == .hungDiskAndShortOfMemory && plan.trial?.conditions.count { $0 == .slowDisk } == 2)
         #expect(violation(plan) == nil)
     }
+
+    @Test("Group commit keeps a slow leader's disk close behind, so a follower whose disk fills later does no harm")
+    func slowLeaderBesideFullDisk() {
+        var plan = Plan(.laws, seed: 9_920_000_707)
+        #expect(plan.trial?.conditions == [.slowDisk, nil, .fullDisk])
+        #expect(violation(plan) == nil)
+        plan.storageLimits.maxFrameBytes = 512
+        #expect(violation(plan)?.what.contains("hurts more than if it were dead") == true)
+    }
 }
