@@ -23,6 +23,11 @@ struct RunTests {
         #expect(run(Recipe(seed: 9_900_014_561).plan).violation == nil)
     }
 
+    @Test("Where all disks are slow, leadership climbs to the highest priority within the calm")
+    func slowClimb() {
+        #expect(run(Recipe(seed: 9_940_001_611).plan).violation == nil)
+    }
+
     @Test("A restarted member that follows a new leader starts no watch before a write that it has acknowledged")
     func watchAfterRestart() {
         #expect(run(Recipe(seed: 9_900_017_639).plan).violation == nil)

@@ -76,7 +76,8 @@ extension Plan {
     /// Short waits and a longer calm, so that the preferred member leads before the run ends.
     mutating func allowForPriorities() {
         hasPriorities = true
-        calm = max(calm, .seconds(12))
+        // Leadership may climb one priority at a time, and each election takes several syncs.
+        calm = max(calm, .seconds(syncsTake == nil ? 12 : 24))
         parameters.priorityInterval = .seconds(1)
         parameters.longestProbation = .seconds(2)
         parameters.chosenTenure = .milliseconds(1_500)
