@@ -26,14 +26,17 @@ public struct Lineage: Sendable, Equatable {
         var child = Lineage()
         child.base = base
         child.writerMs = writerMs
-        child.ancestors = [Ancestor(cluster: parent, forkMs: beganMs)] + ancestors.prefix(Self.mostAncestors - 1)
+        let notBeforeMs = max(beganMs, ancestors.first?.forkMs ?? 0)
+        child.ancestors = [Ancestor(cluster: parent, forkMs: notBeforeMs)] + ancestors.prefix(Self.mostAncestors - 1)
+        // A parent that never started has not dated its own fork, so it leaves that to `begin`.
+        if beganMs == 0, !ancestors.isEmpty { child.ancestors[1].forkMs = 0 }
         return child
     }
 
     /// A cluster always begins after its parent, whatever the clock says.
     public mutating func begin(atMs wallMs: UInt64) {
         beganMs = max(wallMs, (ancestors.first?.forkMs ?? 0) + 1)
-        if !ancestors.isEmpty { ancestors[0].forkMs = beganMs }
+        for place in ancestors.indices where place == 0 || ancestors[place].forkMs == 0 { ancestors[place].forkMs = beganMs }
     }
 
     /// Counts clusters as ancestors that an operator has given up for this one, so that no later restore asks about them again.

@@ -30,6 +30,8 @@ extension Sabotage {
         case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: 23
         case .forcedVoterIgnored, .laterWritesIgnored, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored: 23
         case .anyChoiceAccepted, .convertsUnasked, .repairsAtOldAddresses, .futureTimeTrusted: 23
+        case .damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds: 23
+        case .stallUnnoticed: 25
         case .receivedCopyCounts: 36
         case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays, .upkeepNotWoken, .grownProbeUnanswered: 25
         case .lossyLinkIgnored, .longEntriesExcused: 25
@@ -153,6 +155,11 @@ extension Sabotage {
         case .convertsUnasked: "a member with etcd's data forces without asking, and exits if it was removed"
         case .repairsAtOldAddresses: "a damaged member looks for moved peers only at their recorded addresses"
         case .futureTimeTrusted: "a time from a clock that was years ahead outlives every successor"
+        case .damagedCopyIgnored: "a rebuild passes over a damaged member that can still read more"
+        case .rebuildKeepsRevisions: "a rebuilt cluster issues the revisions of lost writes again"
+        case .learnerForkIgnored: "old voters serve although their learner has begun a new cluster"
+        case .followerFounds: "members that have set their data aside found a cluster while the rebuilt one is down"
+        case .stallUnnoticed: "the verdict says that writes work while none commits"
         case .receivedCopyCounts: "a leader counts entries that a slow follower has received but not synced"
         case .leaderAwaitsOwnDisk: "a leader proposes nothing while its own slow disk writes"
         case .grownProbeUnanswered: "a follower whose disk hangs answers no probe while the log grows"
@@ -307,6 +314,7 @@ extension Sabotage {
         case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: "dissertation 3.8"
         case .forcedVoterIgnored, .laterWritesIgnored, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored: "dissertation 3.8"
         case .anyChoiceAccepted, .convertsUnasked, .repairsAtOldAddresses, .futureTimeTrusted: "dissertation 3.8"
+        case .damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds, .stallUnnoticed: "Swiftwater itself"
         case .receivedCopyCounts, .refusedWriteSkipped: "dissertation 3.8"
         case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays: "etcd, issues 14501 and 15247"
         case .checksumIgnored: "etcd, issue 12850"

@@ -176,6 +176,13 @@
     case repairsAtOldAddresses = "repairs-at-old-addresses"
     case futureTimeTrusted = "future-time-trusted"
 
+    // Recovery and verdicts
+    case damagedCopyIgnored = "damaged-copy-ignored"
+    case rebuildKeepsRevisions = "rebuild-keeps-revisions"
+    case learnerForkIgnored = "learner-fork-ignored"
+    case followerFounds = "follower-founds"
+    case stallUnnoticed = "stall-unnoticed"
+
     // Memory
     case slowReaderKept = "slow-reader-kept"
     case stalledReaderSpared = "stalled-reader-spared"

@@ -24,14 +24,16 @@ extension Node {
     private func change(admitting hello: Hello) -> MemberChange? {
         guard isAutomatic, replica.role == .leader, !replica.isChangingMembers, isApplicant(hello) else { return nil }
         let configuration = replica.configuration
-        var change = MemberChange.add(Configuration.Member(id: hello.from, name: hello.name, address: hello.address))
+        let canListURLs = replica.featureLevel >= .reservations
+        var member = canListURLs ? hello.sender : Configuration.Member(id: hello.from, name: hello.name, address: hello.address)
+        member.isVoter = hello.features.role?.isLearner != true
+        member.priority = hello.features.role?.priority ?? 0
+        var change = MemberChange.add(member)
         if let lost = configuration[name: hello.name] {
             // One at a time: a volume that failed to mount looks lost, and may return.
             let isBusy = configuration.members.contains { $0.standing == .joining && !isSilent($0.id) }
             guard isSilent(lost.id), !isBusy else { return nil }
             change = .replace(lost.id, by: hello.from)
-        } else if replica.featureLevel >= .reservations {
-            change = .add(hello.sender)
         }
         return (try? configuration.after(change)).flatMap { $0.encode().count <= Configuration.maxBytes ? change : nil }
     }

@@ -63,18 +63,20 @@ extension Node {
             }
             turn.requests.append(
                 Request(
-                    id: newcomer.id, deadline: newcomer.deadline, caller: .member, body: .changeMembers(change(for: newcomer, hello.from))))
+                    id: newcomer.id, deadline: newcomer.deadline, caller: .member, body: .changeMembers(change(for: newcomer, hello))))
         }
     }
 
-    private func change(for newcomer: Newcomer, _ id: MemberID) -> MemberChange {
-        let known = replica.configuration[id]
+    private func change(for newcomer: Newcomer, _ hello: Hello) -> MemberChange {
+        let known = replica.configuration[hello.from]
         // A learner never promotes itself: it may have been demoted since it got its flags.
         let wantsVote = !newcomer.isLearner && (!newcomer.isOwnRequest || limits.sabotage == .demotionUndone)
         if let known, known.standing == .learner, known.address == newcomer.address, wantsVote {
             return .setVoting(true, name: known.name)
         }
-        return .add(Configuration.Member(id: id, name: newcomer.name, address: newcomer.address, isVoter: !newcomer.isLearner))
+        var member = Configuration.Member(id: hello.from, name: newcomer.name, address: newcomer.address, isVoter: !newcomer.isLearner)
+        member.priority = hello.features.role?.priority ?? 0
+        return .add(member)
     }
 
     /// Why whoever answers there cannot be a member under that name.

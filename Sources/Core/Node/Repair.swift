@@ -34,6 +34,8 @@ public struct Repair {
     public internal(set) var result: Result<Report, RecoveryFailure>?
     /// Why the last round came to nothing, or why this one waits, for the operator.
     public private(set) var obstacle: String?
+    /// It has run out of patience, and the members that answer cannot repair it. It goes on asking.
+    public private(set) var isStuck = false
 
     var remains: Remains
     public internal(set) var own: Holdings
@@ -204,6 +206,7 @@ public struct Repair {
 
     mutating func decide() {
         unanswered = []
+        isStuck = false
         // Of two sides of a fork, the one without a quorum stops. Neither copies from the other.
         let opponents = answers.filter { replaced(by: $0.holdings) != nil }
         // The old copy of a founder leads, too, but in a configuration from before this member joined.
@@ -262,6 +265,7 @@ public struct Repair {
     /// No plan. It gives up only when every voter has answered for a while, and then answers a little longer: the others
     /// need it for the same verdict.
     private mutating func wait(_ inventory: Inventory) {
+        isStuck = now >= began + limits.repairPatience
         let last = isAlone ? max(inventory.committed, own.end.index, remains.log.end?.index ?? 0) : mayBeCommitted(inventory)
         let loss = Loss(
             entries: inventory.missing(through: last), behind: remains.log.end == nil ? last : nil,

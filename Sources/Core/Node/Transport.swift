@@ -69,6 +69,8 @@ public struct CallFailure: Error, Sendable, Equatable {
     /// Certain: the other side did nothing about it, now or ever.
     public var isUndone: Bool
     public var cause: ErrorReason
+    /// The other side runs, but one of the two has refused the other's certificate, or speaks no TLS.
+    public var isOfTLS = false
 
     public init(_ reason: String, isUndone: Bool, cause: ErrorReason = .other) {
         self.cause = cause

@@ -320,6 +320,14 @@ public final class TLSFilter: ByteFilter {
     // Both include the phrase that etcd's operators search their logs for.
     private static let notAllowed = "its certificate has none of the allowed names (client certificate authentication failed)"
     private static let rejected = "it rejected our certificate (remote error: tls: bad certificate)"
+    private static let notAccepted = "its certificate is not accepted: "
+    private static let fails = "TLS fails: "
+    private static let notSpoken = "it does not speak TLS"
+
+    /// Whether a connection that ended for this reason was ended by TLS. The peer was running then.
+    public static func isComplaint(_ reason: String) -> Bool {
+        [notAllowed, rejected, notAccepted, fails, notSpoken].contains(where: reason.hasPrefix)
+    }
 
     /// Nil: it only waits for more.
     private func complaint(about result: Int32, _ first: UInt8?) -> String? {
@@ -336,14 +344,14 @@ public final class TLSFilter: ByteFilter {
             let reason = String(cString: X509_verify_cert_error_string(verdict))
             count(reason)
             if verdict == Int(X509_V_ERR_CERT_REJECTED) { return Self.notAllowed }
-            return "its certificate is not accepted: \(reason)"
+            return Self.notAccepted + reason
         }
         let isRejected = ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_SSLV3_ALERT_BAD_CERTIFICATE
         let complaint = TLSFailure.lastComplaint
         let speaksTLS = first.map { (20...23).contains($0) } ?? true
         count(speaksTLS ? "protocol" : "plain text")
         if isRejected { return Self.rejected }
-        return speaksTLS ? "TLS fails: \(complaint)" : "it does not speak TLS"
+        return speaksTLS ? Self.fails + complaint : Self.notSpoken
     }
 
     // MARK: To the wire

@@ -3,6 +3,7 @@ import Consensus
 import EventLoop
 import GRPC
 import Node
+import TLS
 import Wire
 
 /// A call to an address that may never be called again: over a connection that is made for it, and closed with its answer.
@@ -41,8 +42,9 @@ extension UnaryResult {
     /// Another member's answer, or why there is none.
     package func decoded<Answer>(_ decode: (RawSpan) throws(Wire.DecodeFailure) -> Answer) -> Result<Answer, CallFailure> {
         guard status.isOK else {
-            return .failure(
-                CallFailure(status.message, isUndone: neverSent || trailers[Metadata.notAppliedName] == "1", cause: status.reason))
+            var failure = CallFailure(status.message, isUndone: neverSent || trailers[Metadata.notAppliedName] == "1", cause: status.reason)
+            failure.isOfTLS = TLSFilter.isComplaint(status.message)
+            return .failure(failure)
         }
         do throws(Wire.DecodeFailure) {
             return .success(try message.withSpan { span throws(Wire.DecodeFailure) in try decode(span) })

@@ -27,6 +27,8 @@ public struct Relatives: Sendable {
     /// The time of the cluster's own last entry or idle mark, and the end of the timeline that has it.
     public var ownMs: UInt64 = 0
     public var ownEnd: ArchivePoint?
+    /// That timeline; nil if it needs another key.
+    public var ownTimeline: Timeline?
 }
 
 extension Archive {
@@ -48,6 +50,7 @@ extension Archive {
             guard let branch = try branch(timeline), !branch.label.isForeign(to: owner), branch.lastMs > found.ownMs else { continue }
             found.ownMs = branch.lastMs
             found.ownEnd = branch.end
+            found.ownTimeline = branch.isReadable ? timeline : nil
         }
         return found
     }

@@ -15,6 +15,37 @@ public struct HelloFeatures: Equatable, Sendable {
         case leaderless
     }
 
+    /// Why a member refuses greetings, unless they have `takesBusyAnswer`.
+    public enum Busy: String, Sendable {
+        case loading, repairing
+        /// Its directory is damaged, and the members that answer cannot repair it.
+        case damaged
+    }
+
+    /// What a member can rebuild its cluster from.
+    public enum Sources: String, Sendable {
+        case directory, archive
+    }
+
+    /// What a member was in the cluster that it has left, and asks to be in the one that it joins.
+    public struct Role: Equatable, Sendable {
+        public let isLearner: Bool
+        public let priority: UInt8
+
+        public init(isLearner: Bool, priority: UInt8) {
+            self.isLearner = isLearner
+            self.priority = priority
+        }
+
+        public init?(text: some StringProtocol) {
+            let fields = text.split(separator: ",")
+            guard fields.count >= 2, let priority = UInt8(fields[1]) else { return nil }
+            self.init(isLearner: fields[0] == "learner", priority: priority)
+        }
+
+        public var text: String { "\(isLearner ? "learner" : "voter"),\(priority)" }
+    }
+
     /// HOST:PORT of its HTTP gateway.
     public var httpAddress: String?
     /// In bytes. Earlier releases read only this one.
@@ -42,6 +73,12 @@ public struct HelloFeatures: Equatable, Sendable {
     public var owner: String?
     /// It has data, but runs no Raft yet. The number identifies its process.
     public var startingProcess: UInt64?
+    /// Only a start's own greetings have it. Earlier releases, and nodes, rely on the refusal of a busy member.
+    public var takesBusyAnswer = false
+    public var busy: Busy?
+    /// Nil before 0.5.0, which cannot rebuild.
+    public var sources: Sources?
+    public var role: Role?
     /// From a later release, or malformed.
     public var unknown: [String] = []
 

@@ -123,10 +123,11 @@ extension Keyspace {
 
     /// Makes a restored keyspace the start of a new log at `index`, without sessions or tokens (docs/internals/decisions/migration.md).
     /// It continues at `revision`, with all history compacted. With nil it follows an etcd, and keeps its revision and history.
-    public mutating func beginAnew(at index: Index, revision: UInt64?) {
+    /// With `keepsLevel`, members of the old cluster's release can still join.
+    public mutating func beginAnew(at index: Index, revision: UInt64?, keepsLevel: Bool = false) {
         contents.appliedIndex = index
         // A new cluster starts at the newest level, and its leader derives the settings from its own members.
-        contents.raise(to: .newest)
+        if !keepsLevel { contents.raise(to: .newest) }
         contents.settings = StoreSettings()
         contents.isMirror = revision == nil
         if let revision { contents.jump(to: revision) }

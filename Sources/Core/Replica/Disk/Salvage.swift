@@ -36,6 +36,20 @@ public struct Salvage: ~Copyable {
         if let lost = found.hardState?.lostThrough, LogPosition(index: index, term: term) < lost { lostThrough = lost.index }
     }
 
+    /// The last entry that a salvage would reach. Blocking; it builds no store.
+    public static func end(of directory: some DirectoryImage) -> LogPosition {
+        let found = Storage.inspect(directory)
+        guard let member = found.member else { return .start }
+        let snapshot = found.snapshots.last { header in
+            var decoder = SnapshotDecoder(checking: ())
+            let isRead = (try? Storage.content(of: header, from: directory) { try decoder.feed($0) }) != nil
+            return isRead && (try? decoder.finishChecking())?.index == header.index
+        }
+        var end = snapshot.map { LogPosition(index: $0.index, term: $0.term) } ?? .start
+        _ = Storage.salvage(directory, of: member, behind: snapshot) { end = $0.position }
+        return end
+    }
+
     /// The newest snapshot that is whole.
     private mutating func load(_ snapshots: [SnapshotHeader], from directory: some DirectoryImage) -> SnapshotHeader? {
         for header in snapshots.reversed() {

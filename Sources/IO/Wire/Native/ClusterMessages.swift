@@ -49,6 +49,8 @@ extension Wire {
         /// Connected members that this one cannot work with.
         public var objections: [Objection] = []
         public var obstacle = ""
+        /// An `Advice`.
+        public var remedy = ""
         public var rivals = ""
         public var slowMembers: [SlowMember] = []
         /// Only from a leader.

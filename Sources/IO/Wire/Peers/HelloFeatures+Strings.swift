@@ -16,7 +16,8 @@ extension HelloFeatures {
             "snapshot": restore.map { Self.list([$0.digest, $0.revision, $0.cluster.rawValue]) },
             "origin": isRestored ? "restore" : nil, "layout": hasFinalLayout ? "final" : nil, "record": record?.text,
             "auto": auto?.rawValue, "pledge": pledge, "token": owner, "starting": startingProcess.map(String.init),
-            "copy": copy.map { Self.list($0.numbers) },
+            "copy": copy.map { Self.list($0.numbers) }, "takes": takesBusyAnswer ? "busy" : nil, "busy": busy?.rawValue,
+            "sources": sources?.rawValue, "role": role?.text,
         ]
         return values.compactMap { name, value in value.map { "\(name)=\($0)" } } + (isWaking ? ["waking"] : []) + unknown
     }
@@ -44,6 +45,10 @@ extension HelloFeatures {
         case "token": return set(\.owner, value)
         case "starting": return set(\.startingProcess, UInt64(value))
         case "copy": return set(\.copy, CopyState(Self.numbers(in: value)))
+        case "busy": return set(\.busy, Busy(rawValue: value) ?? .loading)
+        case "sources": return set(\.sources, Sources(rawValue: value))
+        case "role": return set(\.role, Role(text: value))
+        case "takes" where value == "busy": takesBusyAnswer = true
         case "origin" where value == "restore": isRestored = true
         case "layout" where value == "final": hasFinalLayout = true
         default:

@@ -194,7 +194,7 @@ extension Sabotage {
         case .usersAreNoData, .forceKeepsID, .forcesBesideQuorum, .forcesAgain, .copyRuns, .setAsideWithoutQuorum, .soleVoterAsksNobody,
             .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes, .restoresForeignTimeline, .rivalNotReported,
             .movesNotPublished, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored, .anyChoiceAccepted, .convertsUnasked,
-            .repairsAtOldAddresses, .futureTimeTrusted:
+            .repairsAtOldAddresses, .futureTimeTrusted, .damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds:
             true
         default: false
         }

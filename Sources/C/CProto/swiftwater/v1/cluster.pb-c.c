@@ -2571,7 +2571,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[36] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[37] =
 {
   {
     "role",
@@ -3005,6 +3005,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "remedy",
+    38,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, remedy),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = address */
@@ -3031,6 +3043,7 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   29,   /* field[29] = obstacle */
   27,   /* field[27] = peer_address */
   25,   /* field[25] = quota_bytes */
+  36,   /* field[36] = remedy */
   16,   /* field[16] = removed */
   26,   /* field[26] = reservations */
   14,   /* field[14] = revision */
@@ -3048,7 +3061,7 @@ static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 36 }
+  { 0, 37 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -3058,7 +3071,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  36,
+  37,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
   2,  swiftwater__v1__status_response__number_ranges,

@@ -446,10 +446,15 @@ struct  Swiftwater__V1__StatusResponse
    */
   size_t n_learner_lags;
   Swiftwater__V1__LearnerLag **learner_lags;
+  /*
+   * What an operator should do about `obstacle` or `rivals`, or about members that have yet to follow a rebuild. It begins with
+   * "Remedy for cluster ID: ", and names any value for --recovery-choice. `obstacle` ends with the same words.
+   */
+  ProtobufCBinaryData remedy;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL}, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL}, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL} }
 
 
 struct  Swiftwater__V1__ClockOffset
