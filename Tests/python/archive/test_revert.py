@@ -74,7 +74,7 @@ def test_keys_keep_a_living_lease_and_are_left_out_when_it_has_ended(archiving):
         revision = keys.put(key, b"v", lease=lease)
     keys.delete(b"a/")
     keys.revoke(ended)
-    process = revert(cluster, "a/", "--to", revision)
+    process = revert(cluster, "a/", "--to", revision, "--include-leased")
     wait_for_question(process)
     keys.revoke(ending)
     output, _ = process.communicate("y\n")
@@ -83,6 +83,80 @@ def test_keys_keep_a_living_lease_and_are_left_out_when_it_has_ended(archiving):
     report = json.loads(cluster.cli("--output", "json", "revert", "a/", "--to", str(revision), "--without-leases", "--yes"))
     assert (report["written"], report["lease_ended"]) == (2, ["a/ended", "a/ending"])
     assert {key: facts[4] for key, facts in keys.all().items()} == {b"a/living": living, b"a/ended": 0, b"a/ending": 0}
+
+
+@pytest.mark.parametrize("source", ["history", "archive"])
+def test_keys_of_live_leases_are_left_alone_and_listed(archiving, source):
+    cluster, keys = archiving.cluster(*FAST)
+    lease, other, ended = (keys.grant(600) for _ in range(3))
+    for key in (b"a/changed", b"a/detached", b"a/moved", b"a/released", b"a/same"):
+        keys.put(key, b"old", lease)
+    keys.put(b"a/taken-over", b"old", ended)
+    keys.put(b"a/attached", b"old")
+    revision = keys.put(b"a/plain", b"old")
+    before = keys.values()
+    keys.revoke(ended)
+    keys.delete(b"a/released")
+    for key in (b"a/attached", b"a/changed", b"a/created", b"a/taken-over"):
+        keys.put(key, b"new", lease)
+    keys.put(b"a/moved", b"old", other)
+    keys.put(b"a/detached", b"new")
+    cluster.cli("set", "a/leader", "n7", "--if-absent", "--ttl", "10m")
+    keys.put(b"a/plain", b"new")
+    after = keys.all()
+    cluster.wait_for_archive()
+    words = ["revert", "a/", "--to", revision, "--without-leases", *(["--from", archiving.url] if source == "archive" else [])]
+    left = [f"a/{name}" for name in ("attached", "changed", "created", "detached", "leader", "moved", "released", "taken-over")]
+    done = cluster.try_cli(*words, "--dry-run", status=2)
+    assert "8 keys of live leases" in done.stdout and all(f"! {key}\n" in done.stdout for key in left) and "--include-leased" in done.stderr
+    report = cluster.json(*words, "--yes", status=2)
+    assert (report["lease_live"], report["lease_ended"], report["written"]) == (left, [], 1)
+    assert keys.values()[b"a/plain"] == b"old" and keys.all() | {b"a/plain": after[b"a/plain"]} == after
+    assert "nothing to change" not in cluster.cli(*words, "--yes", status=2)
+    assert cluster.json(*words, "--yes", "--include-leased")["lease_live"] == []
+    assert keys.values() == before
+
+
+@pytest.mark.parametrize("flags", [[], ["--include-leased"]])
+def test_a_key_that_gets_a_lease_after_the_preview_is_left_alone(archiving, flags):
+    cluster, keys = archiving.cluster()
+    keys.put(b"a/restore", b"old")
+    revision = keys.put(b"a/overwrite", b"old")
+    keys.delete(b"a/restore")
+    for key in (b"a/overwrite", b"a/delete"):
+        keys.put(key, b"new")
+    process = revert(cluster, "a/", "--to", revision, *flags)
+    wait_for_question(process)
+    lease = keys.grant(600)
+    for key in (b"a/restore", b"a/overwrite", b"a/delete"):
+        keys.put(key, b"new", lease)
+    held = keys.all()
+    _, errors = process.communicate("y\n")
+    assert process.returncode == 2 and keys.all() == held
+    assert ("--include-leased" in errors) == bool(flags), "the command for a new preview keeps the flag"
+
+
+def test_a_lock_keeps_its_queue_and_an_earlier_holder_does_not_return(archiving):
+    cluster, keys = archiving.cluster()
+
+    def join(name):
+        count = len(keys.all())
+        holder = cluster.spawn(name, cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], "lock", "a/lock", "--", "cat",
+                               stdin=subprocess.PIPE).child
+        eventually(lambda: len(keys.all()) > count, f"the {name} has its key")
+        return holder
+    first = join("first")
+    [(key, facts)] = keys.all().items()
+    first.communicate()
+    join("holder")
+    join("waiter")
+    queue = keys.all()
+    words = ["revert", "a/", "--to", facts[2], "--yes", "--without-leases"]
+    report = cluster.json(*words, status=2)
+    assert (report["lease_live"], report["lease_ended"]) == ([name.decode() for name in queue], [key.decode()])
+    assert keys.all() == queue
+    cluster.cli(*words, "--include-leased")
+    assert list(keys.all()) == [key]
 
 
 def test_the_archive_serves_when_history_is_compacted_and_an_interrupted_revert_is_finished(archiving):

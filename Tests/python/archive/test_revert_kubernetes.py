@@ -4,6 +4,7 @@ import json
 import time
 
 import pytest
+from archive_rig import Keys
 from etcd import rpc_pb2 as rpc
 from expect import equal
 from sized import Sized
@@ -62,6 +63,20 @@ def test_the_garbage_collector_gets_time_to_see_an_owner_that_has_an_owner(regis
     registry.revert(revision)
     assert time.monotonic() - began >= 6, "it pauses before the pod, and before the pod's lease"
     equal(registry.objects(), order)
+
+
+def test_events_are_reverted_despite_their_leases_but_an_api_server_keeps_its_registration(registry):
+    store = Keys(registry.endpoints[0])
+    lease = store.grant(600)
+    store.put(b"/registry/events/shop/old", b"event", lease)
+    revision = registry.put("pods/shop/a", "pod")
+    registry.cli("del", "--prefix", "/registry/")
+    for key in b"/registry/events/shop/new", b"/registry/masterleases/10.0.0.1":
+        store.put(key, b"new", lease)
+    equal(registry.revert(revision)["restore"], ["/registry/pods/shop/a", "/registry/namespaces/shop"])
+    report = registry.json("revert", "/registry/", "--to", revision, "--yes", status=2)
+    equal([report[name] for name in ("restore", "delete", "lease_live")],
+          [["/registry/events/shop/old"], ["/registry/events/shop/new"], ["/registry/masterleases/10.0.0.1"]])
 
 
 def test_objects_that_own_each_other_return(registry):

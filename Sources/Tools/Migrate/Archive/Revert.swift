@@ -25,6 +25,9 @@ struct RevertArguments: ParsableCommand {
             A key that changes after the preview is left alone and reported, and the exit status is 2. A key whose lease has ended is \
             left alone, unless you pass --without-leases. If a revert is interrupted, run the command that it prints to finish it.
 
+            A key of a live lease may be a lock, an election or a registration. It is left alone and listed, and the exit status is 2, \
+            unless you pass --include-leased. That covers keys set with --ttl, and deleted keys whose lease is still live.
+
             A Kubernetes object that exists under another UID is never overwritten. If a controller regenerated it, it is deleted and \
             restored. A volume claim is left alone, and other objects need --replace-recreated. If a namespace is still being \
             deleted, do not wait: the revert stops the deletion, which saves the volumes that are left.
@@ -43,6 +46,7 @@ struct RevertArguments: ParsableCommand {
     @Option(help: ArgumentHelp("Read the old state from this archive instead of the history.", valueName: "URL")) var from: String?
     @OptionGroup var access: ArchiveAccess
     @Flag(help: "Also restore keys whose lease has ended. They then have no lease, and never expire.") var withoutLeases = false
+    @Flag(help: "Also revert keys of live leases. A lock can then lose its holder, or get a second one.") var includeLeased = false
     @Flag(name: .shortAndLong, help: "Do not ask for confirmation.") var yes = false
     @Flag(help: "List and check every change, and make none.") var dryRun = false
     /// Accepted for etcdctl users; it is the default.
@@ -71,7 +75,8 @@ extension RevertArguments: Tool {
             let past =
                 if let from { try source.read(archive: from, at: target, access, in: program) } else { try source.readHistory(at: target) }
             let planner = { () throws(Failure) in
-                try RevertPlan.make(to: past, detaches: withoutLeases, checksCluster: !skipClusterChecks, source)
+                try RevertPlan.make(
+                    to: past, detaches: withoutLeases, includesLeased: includeLeased, checksCluster: !skipClusterChecks, source)
             }
             var plan = try planner()
             let refusal = try plan.refusal(source)
@@ -117,6 +122,7 @@ extension RevertArguments: Tool {
             ("--kubernetes-prefix", kubernetesPrefix),
         ]
         for case (let name, let value?) in options { words += [name, value] }
+        if includeLeased { words.append("--include-leased") }
         if skipClusterChecks { words.append("--skip-cluster-checks") }
         words += (withoutLeases ? ["--without-leases"] : []) + (replaceRecreated ? ["--replace-recreated"] : []) + scope.arguments
         return words.map(Quoting.shellWord).joined(separator: " ")

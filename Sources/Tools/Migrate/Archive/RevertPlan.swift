@@ -17,6 +17,8 @@ struct RevertPlan: Sendable {
         var lease: UInt64
         /// The key's present revision, 0 if it does not exist. The write happens only while this holds.
         var modified: UInt64
+        /// The key has a lease now. Attaching one changes `modified`, so the write also fails if the key gets a lease later.
+        let isLeased: Bool
         /// Only its lease differs.
         var hasSameValue = false
         /// What the present key counts against the quota.
@@ -33,6 +35,7 @@ struct RevertPlan: Sendable {
 
         init(_ key: Bytes, from now: KeyEntry?, to old: KeyEntry?, _ layout: KubernetesLayout) {
             (self.key, value, lease, modified, created) = (key, old?.value, old?.lease ?? 0, now?.modified ?? 0, old?.created ?? 0)
+            isLeased = (now?.lease ?? 0) != 0
             (hasSameValue, presentBytes) = (old?.value == now?.value, Self.bytes(key, now?.value, lease: now?.lease ?? 0))
             if let now { presentSize = KeySize(keys: 1, bytes: key.count + now.value.size) }
             guard key.hasPrefix(layout.root), !hasSameValue else { return }
@@ -45,6 +48,8 @@ struct RevertPlan: Sendable {
         }
 
         var kind: Kind { value == nil ? .delete : modified == 0 ? .restore : isOtherObject ? .replace : .overwrite }
+        /// The key of a lock's or election's holder or waiter is `NAME/LEASE`, in hexadecimal (etcd's client/v3/concurrency).
+        var wasLockKey: Bool { key.array.reversed().starts(with: "/\(String(lease, radix: 16))".utf8.reversed()) }
         /// Kubernetes has marked the object for deletion since.
         var endsDeletion: Bool { kind == .overwrite && presentObject?.isBeingDeleted == true && pastObject?.isBeingDeleted == false }
         /// An encrypted object does not tell.
@@ -65,14 +70,19 @@ struct RevertPlan: Sendable {
     private(set) var changes: [Change] = []
     /// Keys that had a lease that has ended. They are among `changes`, without a lease, if `detaches`.
     private(set) var orphans: [Bytes] = []
+    /// Keys that have a live lease, or had one that is still live. A write could take a lock from its holder, or return a released one.
+    private(set) var leased: [Bytes] = []
+    /// Keys of locks and elections whose lease has ended. Without a lease, such a key would hold its lock forever.
+    private(set) var endedLocks: [Bytes] = []
     let detaches: Bool
     private(set) var leftAlone: [KubernetesRevert.LeftAlone] = []
     /// What could not be checked.
     var warnings: [String] = []
 
     /// `ranges` and `past` are in key order.
-    init(of ranges: [KeyRange], to past: [KeyEntry], detaches: Bool, _ layout: KubernetesLayout, _ client: Client) async throws(ClientError)
-    {
+    init(
+        of ranges: [KeyRange], to past: [KeyEntry], detaches: Bool, includesLeased: Bool, _ layout: KubernetesLayout, _ client: Client
+    ) async throws(ClientError) {
         self.detaches = detaches
         let state = Mutex((unseen: past[...], differences: [Change]()))
         for keys in ranges {
@@ -86,28 +96,36 @@ struct RevertPlan: Sendable {
         let differences = state.withLock {
             $0.differences + $0.unseen.map { Change($0.key, from: nil, to: $0, layout) }
         }
-        var alive: [UInt64: Bool] = [0: true]
-        let leases = Array(Set(differences.map(\.lease)).subtracting([0]))
-        for first in stride(from: 0, to: leases.count, by: 100) {
-            let lookups = leases[first...].prefix(100).map { id in Task { await client.isAlive(lease: id) } }
-            for (id, lookup) in zip(leases[first...], lookups) { alive[id] = try await lookup.value.get() }
+        var liveLeases: Set<UInt64> = []
+        if differences.contains(where: { $0.lease != 0 }) {
+            liveLeases = Set(try await client.withinRate { () async throws(ClientError) in try await client.leases() }.map(\.id))
         }
         for var change in differences {
-            if alive[change.lease] == false {
-                if change.hasSameValue { continue }
+            let hasEnded = change.lease != 0 && !liveLeases.contains(change.lease)
+            if hasEnded, change.hasSameValue { continue }
+            let mayHaveHolder = !includesLeased && !layout.isEvent(change.key)
+            if mayHaveHolder, change.isLeased || liveLeases.contains(change.lease) {
+                leased.append(change.key)
+            } else if mayHaveHolder, hasEnded, change.wasLockKey {
+                endedLocks.append(change.key)
+            } else if hasEnded {
                 orphans.append(change.key)
-                guard detaches else { continue }
                 change.lease = 0
+                if detaches { changes.append(change) }
+            } else {
+                changes.append(change)
             }
-            changes.append(change)
         }
     }
 
     /// Makes the plan against the current keys, and applies Kubernetes' rules.
-    static func make(to past: PastKeys, detaches: Bool, checksCluster: Bool, _ source: RevertSource) throws(Failure) -> RevertPlan {
+    static func make(to past: PastKeys, detaches: Bool, includesLeased: Bool, checksCluster: Bool, _ source: RevertSource) throws(Failure)
+        -> RevertPlan
+    {
         let (rules, client) = (source.scope.kubernetes, source.client)
         var plan = try client.waiting { () async throws(ClientError) in
-            try await RevertPlan(of: past.ranges, to: past.entries, detaches: detaches, rules.layout, client)
+            try await RevertPlan(
+                of: past.ranges, to: past.entries, detaches: detaches, includesLeased: includesLeased, rules.layout, client)
         }
         let survey = checksCluster ? try KubernetesSurvey(for: plan.changes, among: past.entries, rules.layout, source) : KubernetesSurvey()
         let namespace = plan.changes.first { $0.key == rules.namespaceKey }?.presentObject

@@ -25,10 +25,14 @@ struct RevertReport {
 
     /// Why the revert is incomplete even if every write succeeds.
     var shortfall: Failure? {
-        let (messages, hints) = KubernetesRevert.Reason.allCases.reduce(into: ([String](), [String]())) { found, reason in
+        var (messages, hints) = KubernetesRevert.Reason.allCases.reduce(into: ([String](), [String]())) { found, reason in
             guard let (what, hint) = reason.failure, case let count = keys(left: reason).count, count > 0 else { return }
             found.0.append("\(countedKeys(count)) \(what)")
             found.1.append(hint)
+        }
+        if !plan.leased.isEmpty {
+            messages.append("\(countedKeys(plan.leased.count)) of live leases left alone")
+            hints.append("if no lock, election or registration depends on such keys, add --include-leased")
         }
         let obstacles = plan.leftAlone.compactMap { left in left.obstacle.map { "\(Quoting.word(left.key)): \($0)" } }.prefix(
             Self.shownKeys)
@@ -40,7 +44,8 @@ struct RevertReport {
         guard !isJSON else { return Printed(line: json(RevertWriter.Outcome()).text) }
         let point = "revision \(past.revision)"
         var lines = [source] + past.warnings
-        lines.append(plan.changes.isEmpty ? "nothing to change: \(scope) at \(point)" : "to put \(scope) back to \(point):")
+        let isUnchanged = plan.changes.isEmpty && plan.leased.isEmpty
+        lines.append(isUnchanged ? "nothing to change: \(scope) at \(point)" : "to put \(scope) back to \(point):")
         lines += list(keys(.restore), "+", "to restore", isComplete)
         lines += list(keys(.overwrite), "~", "to overwrite", isComplete)
         lines += list(keys(.replace), "±", "to delete and restore, under another UID now", isComplete)
@@ -48,6 +53,8 @@ struct RevertReport {
         for reason in KubernetesRevert.Reason.allCases {
             lines += list(keys(left: reason), "!", reason.heading, isComplete || reason == .claim || reason == .doomedClaim)
         }
+        lines += list(plan.leased, "!", "of live leases, left alone (--include-leased reverts them)", isComplete)
+        lines += list(plan.endedLocks, "!", "of locks or elections whose lease has ended, left alone", isComplete)
         let fate = plan.detaches ? "restored without a lease" : "left alone (--without-leases restores them)"
         return Printed(
             lines: lines + list(plan.orphans, "!", "whose lease has ended, \(fate)", isComplete) + warnings)
@@ -78,7 +85,8 @@ struct RevertReport {
         let lists: [(String, [Bytes])] =
             RevertPlan.Change.Kind.allCases.map { ($0.rawValue, keys($0)) }
             + KubernetesRevert.Reason.allCases.map { ($0.rawValue, keys(left: $0)) }
-            + [("lease_ended", plan.orphans + outcome.orphans), ("changed_meanwhile", outcome.conflicts)]
+            + [("lease_ended", plan.orphans + plan.endedLocks + outcome.orphans), ("changed_meanwhile", outcome.conflicts)]
+            + [("lease_live", plan.leased)]
         var fields: [(String, any JSONValue)] = [
             ("prefix", scope.words.first), ("kubernetes_namespace", scope.kubernetes.namespace), ("prefixes", scope.words),
             ("exact", scope.isExact),

@@ -16,6 +16,9 @@ struct KubernetesLayout: Sendable {
 
     func isClaim(_ key: Bytes) -> Bool { key.hasPrefix(self.key("persistentvolumeclaims/")) }
 
+    /// An event's lease only makes it expire: no client renews it.
+    func isEvent(_ key: Bytes) -> Bool { key.hasPrefix(self.key("events/")) }
+
     var services: Bytes { key("services/specs/") }
 
     /// Nil for a cluster-scoped object.
