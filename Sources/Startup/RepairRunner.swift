@@ -54,11 +54,13 @@ final class RepairRunner {
 
     let identity: Identity
     private(set) var state: State
-    var onQuestion: ((Repair.Question) -> Void)?
+    private var onQuestion: ((Repair.Question) -> Void)?
+    var onEnd: ((Result<Repair.Report, RecoveryFailure>) -> Void)?
     /// Called for each new obstacle. One may last for a single step, so polling `state` would miss it.
     var onObstacle: ((String) -> Void)?
     private var latestProgress = (text: "", at: Instant.zero)
     private var worker: WorkerThread<Step, State>!
+    private var timer: EventLoop.Timer?
     /// One for each step under way.
     private var completions = Deque<(Answer?) -> Void>()
 
@@ -66,9 +68,19 @@ final class RepairRunner {
         (identity, state) = (repair.identity, State(configuration: repair.configuration))
         let owner = Owner(repair)
         worker = WorkerThread(loop, name: "repair", capacity: .max, work: { owner.run($0) }, onOutcomes: { [self] in $0.forEach(finish) })
+        timer = EventLoop.Timer(loop) { [unowned self] in tick() }
     }
 
-    var isIdle: Bool { completions.isEmpty }
+    func begin(onQuestion: @escaping (Repair.Question) -> Void) {
+        self.onQuestion = onQuestion
+        timer?.start(after: .zero, repeating: .milliseconds(10))
+    }
+
+    private func tick() {
+        if let result = state.result { onEnd?(result) } else if isIdle { run(.tick) }
+    }
+
+    private var isIdle: Bool { completions.isEmpty }
     var hasRoom: Bool { completions.count < Self.maxWaiting }
 
     /// Whether it has a step under way, or has read or written within the last second.
@@ -77,13 +89,14 @@ final class RepairRunner {
         return !isIdle || now < latestProgress.at + .seconds(1)
     }
 
-    /// Does nothing until `onQuestion` is set: any step may start a round, which would wait for ever for calls that nobody made.
+    /// Does nothing before `begin`: any step may start a round, which would wait for ever for calls that nobody made.
     func run(_ step: Step, then completion: @escaping (Answer?) -> Void = { _ in }) {
         if onQuestion != nil, worker.submit(step) { completions.append(completion) } else { completion(nil) }
     }
 
     func stop() {
         onQuestion = nil
+        timer.take()?.close()
         worker.stop()
     }
 

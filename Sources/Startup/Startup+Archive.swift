@@ -16,11 +16,11 @@ import Storage
 
 // When every member is empty under `--bootstrap auto`.
 extension Startup {
-    func inspect(_ directory: DataDirectory, for request: RestoreRequest) async throws(StartFailure) -> WorkResult {
+    func inspect(_ directory: DataDirectory, for request: RestoreRequest) async throws(StartFailure) -> (ArchiveContents, String?) {
         try await offLoop { [source = options.archive] in
             let isMissing = source?.url.directory.map { !DiskPath($0).isFolder } ?? false
             let contents = isMissing ? .missing : source.map { ArchiveContents(of: $0.archive, for: request) } ?? .nothing
-            return .inspected(contents, setAside: try directory.removedFolders().last?.description)
+            return (contents, try directory.removedFolders().last?.description)
         }
     }
 

@@ -16,7 +16,8 @@ extension Startup {
         while true {
             if let result = task.wait(until: holdsLoopUntil)?.value { return try StartFailure.catching(result.get) }
             if let failure = memory?.failure { throw failure }
-            await pause()
+            refreshCredentials()
+            await withCheckedContinuation { continuation in OneShot(loop).start(after: .milliseconds(10)) { continuation.resume() } }
         }
     }
 

@@ -43,8 +43,7 @@ extension Startup {
     }
 
     /// Lets peers, probes and refused clients know where the start stands.
-    func publish(_ starter: StartRunner, on front: Front) {
-        let start = starter.start
+    func publish(_ start: Start, on front: Front) {
         if let awaited = start.awaited {
             if repair?.isBusy(progress.phase, now: loop.now) != true { progress.wait(for: awaited) }
             let obstacles = [repair?.state.obstacle, start.obstacle].compactMap(\.self)

@@ -29,15 +29,15 @@ extension Startup {
         return summary
     }
 
-    func advanceRepair(for starter: StartRunner) {
-        guard starter.isRepairOrdered, let repair else { return }
-        if repair.onQuestion == nil {
-            serveRemains(on: listening.server)
-            repair.onQuestion = { [self] in ask($0, at: starter.start.endpoint(of: $0.peer), as: repair.identity) }
-            repair.onObstacle = { [log] in log.warning("the repair is blocked: \($0)") }
-        }
-        if repair.state.result == nil, repair.isIdle { repair.run(.tick) }
-        guard let result = repair.state.result else { return }
+    func beginRepair(for starter: StartRunner) {
+        guard let repair else { preconditionFailure("a repair was ordered before its examination") }
+        serveRemains(on: listening.server)
+        repair.onObstacle = { [log] in log.warning("the repair is blocked: \($0)") }
+        repair.onEnd = { [self] in endRepair(with: $0, for: starter) }
+        repair.begin { [self, identity = repair.identity] in ask($0, at: starter.start.endpoint(of: $0.peer), as: identity) }
+    }
+
+    private func endRepair(with result: Result<Repair.Report, RecoveryFailure>, for starter: StartRunner) {
         listening.server.withdraw(.fetch)
         self.repair.take()?.stop()
         switch result {

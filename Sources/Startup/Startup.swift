@@ -27,6 +27,7 @@ public actor Startup {
     let log: Logger
     let http: (any HTTPFrontend)?
     private let apis: @Sendable (Methods, Store) -> Void
+    private var directory: DataDirectory?
     private var front: Front?
     /// The directory's content after the last work, and the node that was built from it.
     var recovered: Recovered?
@@ -60,7 +61,7 @@ public actor Startup {
         options.archive?.watchKey(on: loop, log: log)
         let starter = StartRunner(options, on: loop, log: log, onFailure: onFailure)
         try await obey(starter)
-        guard let front, let directory = starter.directory, let node = node.take() else { preconditionFailure("it runs without a node") }
+        guard let front, let directory, let node = node.take() else { preconditionFailure("it runs without a node") }
         progress.wait(for: "a leader, or catching up with it")
         front.server.withdraw(.hello)
         let started = StartedMember(
@@ -73,64 +74,69 @@ public actor Startup {
 
     /// Returns when the node may run.
     private func obey(_ starter: StartRunner) async throws(StartFailure) {
-        starter.step()
         while true {
-            switch starter.start.verdict {
-            case .run: return
-            case .refuse(let refusal): throw StartFailure(refusal)
-            case .fail(let failure): throw .recovery(failure)
-            case .wait, .hold, .startOver: break
+            let errand = await withCheckedContinuation { continuation in
+                starter.awaitErrand(idle: idle) { continuation.resume(returning: $0) }
             }
-            if let front { publish(starter, on: front) }
-            advanceRepair(for: starter)
-            if let work = starter.work.take() {
-                starter.step(.finished(try await perform(work, for: starter)))
-            } else {
-                await pause(starter.start.obstacle == nil || repair != nil ? .milliseconds(10) : .milliseconds(50))
-                starter.step()
+            switch errand {
+            case .work(let work):
+                let result = try await perform(work, for: starter)
+                starter.finish(with: result, leaving: StartRunner.Setup(options, faults: front?.faults, directory: directory))
+            case .repair: beginRepair(for: starter)
+            case .run: return
+            case .stop(let failure): throw failure
             }
         }
     }
 
+    private func idle(_ start: Start) {
+        refreshCredentials()
+        if let front { publish(start, on: front) }
+    }
+
     private func perform(_ work: StartWork, for starter: StartRunner) async throws(StartFailure) -> WorkResult {
-        var directory = if let open = starter.directory { open } else { try await openDirectory() }
-        defer { starter.directory = directory }
+        var directory = if let open = self.directory { open } else { try await openDirectory() }
+        defer { self.directory = directory }
         switch work {
-        case .open: return .opened(try await offLoop(directory.facts))
-        case .checkFirstFlags(let name): try options.checkFirstAddress(of: name)
-        case .listen(let identity):
+        case .open(let reply): return reply(try await offLoop(directory.facts))
+        case .checkFirstFlags(let name, let reply): return reply(try options.checkFirstAddress(of: name))
+        case .listen(let identity, let reply):
             let (front, place) = try listen(as: identity)
             serveHello(of: starter, on: front)
-            (self.front, starter.options, starter.faults) = (front, options, front.faults)
-            return .listening(place)
-        case .examine(let damage):
+            self.front = front
+            return reply(place)
+        case .examine(let damage, let reply):
             node = nil
-            return .summarized(try await examine(damage, in: directory.files))
-        case .readEtcd: return .foundEtcd(try await readEtcd(in: directory))
-        case .digestEtcd: return .digested(try await etcd.restoreClaim())
-        case .convert(let plan): try await etcd.convert(by: plan, into: directory)
-        case .survey(let sources, let header): return .surveyed(await survey(sources, header))
-        case .download(let plan): return try await download(by: plan, into: &directory) ? .done : .interrupted
-        case .refuseEtcd(let endpoints): try await refuseEtcd(among: endpoints)
-        case .inspect(let request): return try await inspect(directory, for: request)
-        case .markForce(let isSpent):
-            try await offLoop { [marker = directory.forcedMarker] in try isSpent ? marker.write() : marker.remove() }
-        case .save(let record): try await offLoop { [directory, log] in directory.save(record, log: log) }
-        case .load: do { return try await load(from: directory, for: starter.start) } catch { return try Self.damage(in: error) }
-        case .create(let identity): return keep(try await create(identity, in: directory.files))
-        case .recover(let loadsStore):
+            return reply(try await examine(damage, in: directory.files))
+        case .markForce(let isSpent, let reply):
+            return reply(try await offLoop { [marker = directory.forcedMarker] in try isSpent ? marker.write() : marker.remove() })
+        case .save(let record, let reply): return reply(try await offLoop { [directory, log] in directory.save(record, log: log) })
+        case .load(let reply):
+            do { return reply(.success(try await load(from: directory, for: starter.start))) } catch {
+                return reply(.failure(try Self.damage(in: error)))
+            }
+        case .inspect(let request, let reply): return reply(try await inspect(directory, for: request))
+        case .create(let identity, let reply): return reply(keep(try await create(identity, in: directory.files)))
+        case .recover(let loadsStore, let reply):
             node = nil
             converter = nil
-            do { return keep(try await recover(directory.files, loadsStore: loadsStore)) } catch { return try Self.damage(in: error) }
-        case .emptyLog: return keep(try await emptyLog(in: directory.files))
-        case .rewrite(let identity): return keep(try await rewrite(identity, in: directory.files))
-        case .settle(let identity, let peers): return keep(try await settle(as: identity, among: peers, in: &directory))
-        case .restore(let identity, let request):
+            do { return reply(.success(keep(try await recover(directory.files, loadsStore: loadsStore)))) } catch {
+                return reply(.failure(try Self.damage(in: error)))
+            }
+        case .emptyLog(let reply): return reply(keep(try await emptyLog(in: directory.files)))
+        case .rewrite(let identity, let reply): return reply(keep(try await rewrite(identity, in: directory.files)))
+        case .settle(let identity, let peers, let reply): return reply(keep(try await settle(as: identity, among: peers, in: &directory)))
+        case .restore(let identity, let request, let reply):
             let record = try await restoreArchive(as: identity, for: request, in: directory)
-            return keep(try await recover(directory.files), record)
-        case .force(let record): return keep(try await force(record, in: directory))
+            return reply((keep(try await recover(directory.files)), record))
+        case .force(let record, let reply): return reply(keep(try await force(record, in: directory)))
+        case .readEtcd(let reply): return reply(try await readEtcd(in: directory))
+        case .digestEtcd(let reply): return reply(try await etcd.restoreClaim())
+        case .convert(let plan, let reply): return reply(try await etcd.convert(by: plan, into: directory))
+        case .survey(let sources, let header, let reply): return reply(await survey(sources, header))
+        case .download(let plan, let reply): return reply(try await download(by: plan, into: &directory))
+        case .refuseEtcd(let endpoints, let reply): return reply(try await refuseEtcd(among: endpoints))
         }
-        return .done
     }
 
     var listening: Front {
@@ -138,27 +144,26 @@ public actor Startup {
         return front
     }
 
-    private func keep(_ found: Recovered?, _ record: StartRecord? = nil) -> WorkResult {
+    private func keep(_ found: Recovered?) -> LogSummary? {
         recovered = found
-        return .recovered(found.map(LogSummary.init), record)
+        return found.map(LogSummary.init)
     }
 
-    private static func damage(in failure: StartFailure) throws(StartFailure) -> WorkResult {
+    private static func damage(in failure: StartFailure) throws(StartFailure) -> RecoveryFailure {
         guard case .recovery(let damage) = failure else { throw failure }
-        return .damaged(damage)
+        return damage
     }
 
     /// While it waits for other members. A wrong certificate may be why, and the operator may replace it meanwhile.
-    func pause(_ time: Interval = .milliseconds(10)) async {
+    func refreshCredentials() {
         for store in options.credentialStores {
             if case .failure(let failure) = store.refresh() { log.error("\(CredentialWatch.complaint): \(failure)") }
             TLSLedger.revoke(by: store, on: loop)
         }
-        await withCheckedContinuation { continuation in OneShot(loop).start(after: time) { continuation.resume() } }
     }
 
     /// Damage in a snapshot's content shows only here.
-    private func load(from directory: DataDirectory, for start: Start) async throws(StartFailure) -> WorkResult {
+    private func load(from directory: DataDirectory, for start: Start) async throws(StartFailure) -> DataSummary {
         let (recovered, restorer, address) = (takeRecovered(), restorer.take() ?? Restorer(), listening.address)
         // First, so that Raft's timeouts count from the end of the loading.
         _ = try await reading(directory.files) { try restorer.finish(recovered, from: $0) }
@@ -172,7 +177,7 @@ public actor Startup {
             httpAddress: { httpAddress(advertised: address, $0) }, now: loop.now)
         let summary = DataSummary(built)
         node = consume built
-        return .summarized(summary)
+        return summary
     }
 
     private func makeReplica(

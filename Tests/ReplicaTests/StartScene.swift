@@ -95,17 +95,17 @@ struct StartScene {
             for order in start.step(StartInput(now: now, wallMs: Self.wallMs, events.isEmpty ? nil : events.removeFirst())) {
                 switch order {
                 case .work(.force): return "force"
-                case .work(.convert(let plan)): return plan.identity.cluster == 1 ? "run" : "force"
+                case .work(.convert(let plan, _)): return plan.identity.cluster == 1 ? "run" : "force"
                 case .work(.emptyLog): return "leave"
-                case .work(.examine(let damage)):
-                    events.append(.finished(.summarized(DataSummary(try Repair(damage, in: disk, storageLimits: limits, now: now)))))
-                case .work(.load):
+                case .work(.examine(let damage, let reply)):
+                    events.append(.finished(reply(DataSummary(try Repair(damage, in: disk, storageLimits: limits, now: now)))))
+                case .work(.load(let reply)):
                     let log = WriteAheadLog(found, limits: limits, now: now)
                     let replica = try Replica(found, on: log, from: disk, first: first, seed: 1, storageLimits: limits, now: now)
-                    events.append(.finished(.summarized(DataSummary(start.makeNode(replica, on: log, now: now)))))
-                case .work(.refuseEtcd):
+                    events.append(.finished(reply(.success(DataSummary(start.makeNode(replica, on: log, now: now))))))
+                case .work(.refuseEtcd(_, let reply)):
                     now = now + probeTime
-                    events.append(.finished(.done))
+                    events.append(.finished(reply(())))
                 case .work(let work): events.append(.finished(result(of: work, found)))
                 case .greet(let call, _): events.append(.answered(call, answer(at: Int(HostPort(call.endpoint)?.port ?? 0))))
                 case .list: if let archived { events.append(.listed(ArchiveAnswer(cluster: 1, relatives: archived))) }
@@ -126,19 +126,20 @@ struct StartScene {
 
     private func result(of work: StartWork, _ found: Recovered) -> WorkResult {
         switch work {
-        case .open: return .opened(facts)
-        case .listen:
-            return .listening(
+        case .open(let reply): return reply(facts)
+        case .listen(_, let reply):
+            return reply(
                 StartPlace(listen: HostPort(host: "::", port: 1), address: HostPort(host: "h", port: 1), isAdvertised: false, Self.own))
-        case .recover: return form == .damaged ? .damaged(.damaged(Damage(.segment(1), at: 0, ""))) : .recovered(LogSummary(found))
-        case .readEtcd:
+        case .recover(_, let reply):
+            return reply(form == .damaged ? .failure(.damaged(Damage(.segment(1), at: 0, ""))) : .success(LogSummary(found)))
+        case .readEtcd(let reply):
             var members = Self.members(voters).members
             for place in members.indices { members[place].clientURLs = ["http://h:99"] }
             let end = LogPosition(index: Index(UInt64(entries.count)), term: 1)
             let copy = EtcdCopy(member: 1, end: end, committed: 0, stage: .used, voters: members.map(\.id))
-            return .foundEtcd(EtcdData(cluster: 1, copy: copy, members: members, leaving: [], removed: removed))
-        case .survey: return .surveyed([])
-        default: return .done
+            return reply(EtcdData(cluster: 1, copy: copy, members: members, leaving: [], removed: removed))
+        case .survey(_, _, let reply): return reply([])
+        default: return WorkResult { _ in }
         }
     }
 

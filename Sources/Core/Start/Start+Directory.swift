@@ -8,13 +8,14 @@ extension Start {
     /// The listeners open before the store is loaded, so that probes are answered.
     mutating func opened(_ facts: DirectoryFacts) {
         directory = facts
+        let listening = WorkReply<StartPlace> { $0.place = $1 }
         if facts.needsConversion {
-            agenda = [.listen(Identity(member: 0, name: settings.name ?? "n1")), .readEtcd]
+            agenda = [.listen(Identity(member: 0, name: settings.name ?? "n1"), listening), .readEtcd(WorkReply { $0.found($1) })]
             return
         }
         reviewForceFlag()
         guard let identity = facts.identity else {
-            if let new = createMember() { agenda.append(.listen(new)) }
+            if let new = createMember() { agenda.append(.listen(new, listening)) }
             return
         }
         if let objection = settings.objection(to: identity) {
@@ -22,7 +23,7 @@ extension Start {
             return
         }
         // Forcing loads the snapshot by itself, and two stores may not fit.
-        agenda += [.listen(identity), .recover(loadsStore: force != .always && facts.record?.isForcing != true)]
+        agenda += [.listen(identity, listening), .recover(loadsStore: force != .always && facts.record?.isForcing != true)]
     }
 
     /// A mistyped path, or another program's directory, must not become a member's.
@@ -38,7 +39,7 @@ extension Start {
         }
         let identity = Identity(member: MemberID(max(dice.next(), 1)), name: settings.name ?? "n1")
         // The check comes first, because the name may be the mistake.
-        agenda += [.checkFirstFlags(identity.name), .create(identity)]
+        agenda += [.checkFirstFlags(identity.name, .done), .create(identity, .recovered)]
         return identity
     }
 
@@ -54,7 +55,7 @@ extension Start {
         identity.name = name
         // A pledge was made under the old name.
         if log.first == nil { identity.cluster = 0 }
-        agenda = [.rewrite(identity)]
+        agenda = [.rewrite(identity, .recovered)]
         return true
     }
 
@@ -63,7 +64,7 @@ extension Start {
         guard settings.mode == .all, !hasChosenCluster, let mistake = mistake(in: log) else { return false }
         report(.notice("\(mistake). This member holds no data, so it is joining the cluster that the flag names"))
         // Term and vote stay. After a crash between the two steps the cluster is still empty, and the next start leaves it.
-        agenda = [.emptyLog, .rewrite(Identity(member: log.identity.member, name: log.identity.name))]
+        agenda = [.emptyLog(.recovered), .rewrite(Identity(member: log.identity.member, name: log.identity.name), .recovered)]
         return true
     }
 

@@ -8,14 +8,14 @@ import Node
 extension Start {
     mutating func reviewForceFlag() {
         guard directory.hasSpentForce, sabotage != .forcesAgain else { return }
-        guard let flag = force.take() else { return agenda.append(.markForce(isSpent: false)) }
+        guard let flag = force.take() else { return agenda.append(.markForce(isSpent: false, .done)) }
         report(
             .warning(
                 "ignoring \(flag.rawValue), which the previous start had too. Remove the flag; to force again, delete \(directory.forceMarker)"
             ))
     }
 
-    mutating func spendForceFlag() { if force.take() != nil { agenda.append(.markForce(isSpent: true)) } }
+    mutating func spendForceFlag() { if force.take() != nil { agenda.append(.markForce(isSpent: true, .done)) } }
 
     /// Also finishes a force that a crash has interrupted, whatever the flags say now.
     mutating func beginForcing(_ log: LogSummary) -> Bool {
@@ -62,7 +62,7 @@ extension Start {
         record.isForcing = false
         if log?.identity.cluster == record.cluster { report(.forced(record.cluster)) }
         spendForceFlag()
-        agenda.append(.save(record))
+        agenda.append(.save(record, .done))
         directory.record = record
         directory.committed = 0
         hasChosenCluster = true

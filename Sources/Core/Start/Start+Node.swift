@@ -118,7 +118,7 @@ extension Start {
         verdict = goesOn && current.own.form != .intact ? .wait : outcome
         switch outcome {
         case .wait, .hold, .run:
-            if let unsaved { agenda = [.save(unsaved)] }
+            if let unsaved { agenda = [.save(unsaved, .done)] }
             if goesOn, current.own.form == .etcd {
                 if agenda.isEmpty { convert(current) }
                 return

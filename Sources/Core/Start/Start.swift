@@ -21,7 +21,7 @@ public struct Start: Sendable {
     var wallMs: UInt64 = 0
     var orders: [StartOrder] = []
     /// The first is under way if `isWorking`.
-    var agenda: [StartWork] = [.open]
+    var agenda: [StartWork] = [.open(WorkReply { $0.opened($1) })]
     private var isWorking = false
 
     var directory = DirectoryFacts()
@@ -75,7 +75,9 @@ public struct Start: Sendable {
         switch event {
         case .finished(let result):
             isWorking = false
-            if !agenda.isEmpty { finish(agenda.removeFirst(), with: result) }
+            guard !agenda.isEmpty else { return }
+            agenda.removeFirst()
+            result.deliver(&self)
         case .answered(let call, let outcome):
             search?.heard(outcome, to: call)
             check?.heard(outcome, to: call)
@@ -92,40 +94,19 @@ public struct Start: Sendable {
         }
     }
 
-    private mutating func finish(_ work: StartWork, with result: WorkResult) {
-        switch result {
-        case .done:
-            switch work {
-            case .convert, .download: finishConversion()
-            case .refuseEtcd:
-                // Counted from its end, because a probe of a host that is switched off takes seconds.
-                search.update { [now] in $0.probeAt = now + .seconds(3) }
-                conversion.update { [now] in $0.probeAt = now + .seconds(1) }
-            default: break
-            }
-        case .opened(let facts): opened(facts)
-        case .listening(let found): place = found
-        case .recovered(let summary, let record):
-            log = summary
-            directory.record = record ?? directory.record
-            if let identity = summary?.identity { search.update { $0.identity = identity } }
-            if case .force(let record) = work { finishForcing(record) }
-        case .inspected(let contents, let folder): inspected(contents, setAside: folder)
-        case .damaged(let failure):
-            guard repair == .unneeded, failure.isDamage else {
-                verdict = .fail(failure)
-                return
-            }
-            guard force != .always else { return refuseForcingDamage() }
-            repair = .due
-            agenda = [.examine(failure)]
-        case .summarized(let own): beginCheck(of: own)
-        case .foundEtcd(let etcd): found(etcd)
-        case .digested(let claim): digested(claim)
-        case .surveyed(let offers): conversion.update { $0.offers = offers }
-        case .interrupted:
-            if case .download(let plan) = work { conversion?.postpone("cannot download the store from \(plan.source.name) yet", now: now) }
+    mutating func recovered(_ summary: LogSummary?) {
+        log = summary
+        if let identity = summary?.identity { search.update { $0.identity = identity } }
+    }
+
+    mutating func found(_ failure: RecoveryFailure) {
+        guard repair == .unneeded, failure.isDamage else {
+            verdict = .fail(failure)
+            return
         }
+        guard force != .always else { return refuseForcingDamage() }
+        repair = .due
+        agenda = [.examine(failure, WorkReply { $0.beginCheck(of: $1) })]
     }
 
     /// Adds the next work to the agenda. The first step that has something to do ends it.
@@ -136,7 +117,7 @@ public struct Start: Sendable {
             return
         }
         if adoptName(log) || leaveEmptyCluster(log) || refuseSeparateRestores(log) || beginForcing(log) { return }
-        if log.first == nil { findCluster(for: log.identity) } else { agenda = [.load] }
+        if log.first == nil { findCluster(for: log.identity) } else { agenda = [.loadNode()] }
     }
 
     mutating func report(_ note: StartNote) { orders.append(.report(note)) }

@@ -18,66 +18,6 @@ public enum StartOrder: Sendable {
     case report(StartNote)
 }
 
-public enum StartWork: Sendable {
-    /// Lock the directory, finish interrupted work, and choose the store. Gives `opened`.
-    case open
-    /// Check the flags that matter only to a member of this name without a cluster.
-    case checkFirstFlags(String)
-    /// Gives `listening`.
-    case listen(Identity)
-    /// Make a `Repair`, which changes nothing yet. Gives `summarized`.
-    case examine(RecoveryFailure)
-    /// Gives `foundEtcd`.
-    case readEtcd
-    /// For the output of `etcdutl snapshot restore`. Gives `digested`.
-    case digestEtcd
-    case convert(ConversionPlan)
-    /// Ask these members what they hold. The header names no receiver. Gives `surveyed`.
-    case survey([DownloadPlan.Source], Header)
-    /// May give `interrupted`.
-    case download(DownloadPlan)
-    /// Fail if a real etcd answers at one of these endpoints.
-    case refuseEtcd([String])
-    /// Look for data of earlier clusters. Gives `inspected`.
-    case inspect(RestoreRequest)
-    /// Record whether a force flag has been used.
-    case markForce(isSpent: Bool)
-    /// The host logs a failure, and goes on: a member with a full disk must still start.
-    case save(StartRecord)
-    /// Build the node with `Start.makeNode`. Gives `summarized` or `damaged`.
-    case load
-
-    // The rest give `recovered`.
-
-    case create(Identity)
-    /// Drop a node that was built, and read the directory. May also give `damaged`.
-    case recover(loadsStore: Bool)
-    case emptyLog
-    case rewrite(Identity)
-    /// Record the cluster that was found, in the layout that suits these peers.
-    case settle(Identity, among: [Hello])
-    /// The other founders are voters from the start, so the restored cluster serves nothing unless a majority is still empty.
-    case restore(Identity, RestoreRequest)
-    /// See `ForcedCluster`. It must not act unless the record is saved.
-    case force(StartRecord)
-}
-
-public enum WorkResult: Sendable {
-    case done
-    case opened(DirectoryFacts)
-    case listening(StartPlace)
-    /// The summary is nil if the directory has no member. A restore also gives the record that it has saved.
-    case recovered(LogSummary?, StartRecord? = nil)
-    case damaged(RecoveryFailure)
-    /// `setAside`: a folder with a removed member's data.
-    case inspected(ArchiveContents, setAside: String?)
-    case summarized(DataSummary)
-    case foundEtcd(EtcdData)
-    case digested(RestoreClaim)
-    case surveyed([DownloadChoice.Offer])
-    case interrupted
-}
-
 /// What a data directory shows before its log is read.
 public struct DirectoryFacts: Sendable {
     public var identity: Identity?

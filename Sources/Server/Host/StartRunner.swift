@@ -13,16 +13,36 @@ import Start
 import Storage
 import Wire
 
-/// Carries the calls and reports of `Start`, before the node runs and afterwards. `Startup` does its disk work. Confined to the loop.
+/// Steps `Start`, and carries its calls and reports, before the node runs and afterwards. Confined to the loop.
 package final class StartRunner: @unchecked Sendable {
+    /// What `Startup` is to do next.
+    package enum Errand: Sendable {
+        /// Answered by `finish`.
+        case work(StartWork)
+        case repair
+        case run
+        case stop(StartFailure)
+    }
+
+    /// What the work has set up so far.
+    package struct Setup {
+        let options: MemberOptions
+        let faults: Faults?
+        let directory: DataDirectory?
+
+        package init(_ options: MemberOptions, faults: Faults? = nil, directory: DataDirectory? = nil) {
+            self.options = options
+            self.faults = faults
+            self.directory = directory
+        }
+    }
+
     package private(set) var start: Start
-    /// `Startup` completes these.
-    package var options: MemberOptions
-    package var faults: Faults?
-    package var directory: DataDirectory?
-    /// What `Start` waits for.
-    package var work: StartWork?
-    package var isRepairOrdered = false
+    private var setup: Setup
+    private var errands: [Errand] = []
+    private var waiter: (idle: (Start) -> Void, resume: (Errand) -> Void)?
+    /// Steps the start while `Startup` waits.
+    private var timer: EventLoop.Timer?
 
     private let loop: Loop
     private let log: Logger
@@ -34,7 +54,22 @@ package final class StartRunner: @unchecked Sendable {
     /// `onFailure` must end the process.
     package init(_ options: MemberOptions, on loop: Loop, log: Logger, onFailure: @escaping (ReplicaFailure) -> Void) {
         start = Start(options.startSettings, seed: .random(in: .min ... .max))
-        (self.options, self.loop, self.log, self.onFailure) = (options, loop, log, onFailure)
+        setup = Setup(options)
+        self.loop = loop
+        self.log = log
+        self.onFailure = onFailure
+    }
+
+    /// Calls `resume` once, and `idle` after each step until then.
+    package func awaitErrand(idle: @escaping (Start) -> Void, resume: @escaping (Errand) -> Void) {
+        waiter = (idle, resume)
+        timer = EventLoop.Timer(loop) { [unowned self] in step() }
+        step()
+    }
+
+    package func finish(with result: WorkResult, leaving setup: Setup) {
+        self.setup = setup
+        step(.finished(result))
     }
 
     func follow(_ engine: Engine) {
@@ -56,19 +91,37 @@ package final class StartRunner: @unchecked Sendable {
         let orders = if let engine { start.step(input, beside: &engine.node) } else { start.step(input) }
         for order in orders { obey(order) }
         if case .startOver(let parting) = start.verdict { return startOver(parting) }
-        guard engine != nil, case .save(let record)? = work.take(), let directory else { return }
-        inBackground { [log] in
-            directory.save(record, log: log)
-            return .finished(.done)
-        }
+        serveWaiter()
     }
+
+    private func serveWaiter() {
+        guard let (idle, resume) = waiter else { return }
+        switch start.verdict {
+        case .refuse(let refusal): errands = [.stop(StartFailure(refusal))]
+        case .fail(let failure): errands = [.stop(.recovery(failure))]
+        case .run where errands.isEmpty: errands = [.run]
+        case .run, .wait, .hold, .startOver: idle(start)
+        }
+        guard !errands.isEmpty else {
+            timer?.start(after: .milliseconds(start.obstacle == nil ? 10 : 50))
+            return
+        }
+        waiter = nil
+        timer.take()?.close()
+        resume(errands.removeFirst())
+    }
+
+    /// The node runs, or is about to, and must not wait for the disk.
+    private var isPastCheck: Bool { if case .run = start.verdict { true } else { engine != nil } }
 
     private func obey(_ order: StartOrder) {
         switch order {
-        case .work(let next): work = next
+        case .work(.save(let record, let reply)) where isPastCheck:
+            inBackground { [log, directory = setup.directory] in .finished(reply(directory?.save(record, log: log) ?? ())) }
+        case .work(let work): errands.append(.work(work))
         case .greet(let call, let hello): greet(call, with: hello)
-        case .list(let question): if let archive = options.archive?.archive { inBackground { .listed(question.run(on: archive)) } }
-        case .repair: isRepairOrdered = true
+        case .list(let question): if let archive = setup.options.archive?.archive { inBackground { .listed(question.run(on: archive)) } }
+        case .repair: errands.append(.repair)
         case .report(.removed): log.noteRemoval()
         case .report(.info(let text, let cluster)): log.info("\(text)", metadata: cluster.map { ["cluster": "\($0)"] })
         case .report(.notice(let text)): log.notice("\(text)")
@@ -92,6 +145,8 @@ package final class StartRunner: @unchecked Sendable {
     }
 
     private func greet(_ call: StartCall, with hello: Hello) {
+        let options = setup.options
+        let faults = setup.faults
         let silence = StartEvent.answered(call, .failure(CallFailure("no answer", isUndone: true)))
         guard faults?.admits(.hello, to: call.name) ?? true else { return OneShot(loop).start(after: .zero) { self.step(silence) } }
         OneCall.make(on: loop, to: call.endpoint, by: options, .hello, Wire.Codec().encode(hello), timeout: options.peerTimeouts.answer) {
@@ -102,7 +157,7 @@ package final class StartRunner: @unchecked Sendable {
 
     /// Blocks the loop, so that the node takes no further turn.
     private func startOver(_ parting: Parting) {
-        guard let directory else { preconditionFailure("only a member with data starts over") }
+        guard let directory = setup.directory else { preconditionFailure("only a member with data starts over") }
         isStopped = true
         switch parting {
         case .hold(let record): directory.save(record, log: log)

@@ -61,7 +61,7 @@ struct Conversion: Sendable {
     func probe(_ roster: Roster, now: Instant) -> StartWork? {
         let silent = roster.contacts.filter { $0.failure != nil && !$0.isBusy }.flatMap(\.endpoints)
         guard roster.haveAllCallsEnded, !silent.isEmpty, now >= probeAt else { return nil }
-        return .refuseEtcd(silent)
+        return .refuseEtcd(silent, .probed)
     }
 
     /// Members of the old cluster may still run, so the cluster gets a new id.
@@ -132,7 +132,10 @@ struct Conversion: Sendable {
             let endpoint = fellows.first { $0.hello.from == member.id }?.endpoint ?? member.endpoint
             return DownloadPlan.Source(member: member.id, name: member.name, endpoint: endpoint)
         }
-        guard let offers = offers.take() else { return .work(.survey(sources, Header(cluster: etcd.cluster, from: own, to: 0))) }
+        guard let offers = offers.take() else {
+            let header = Header(cluster: etcd.cluster, from: own, to: 0)
+            return .work(.survey(sources, header, WorkReply { $0.conversion?.offers = $1 }))
+        }
         guard let (offer, state) = DownloadChoice(member: own).decide(offers, unconverted: unconverted),
             let source = sources.first(where: { $0.member == offer.member })
         else {
@@ -148,12 +151,14 @@ struct Conversion: Sendable {
         guard configuration[own] != nil || configuration[reserved: own] != nil else { return .refuse(notAMember, nil) }
         let identity = Identity(
             member: own, name: plainHello.name, cluster: etcd.cluster, configuration: Configuration(members: []).encode())
-        return .work(
-            .download(
-                DownloadPlan(
-                    identity: identity, source: source, snapshot: configuration[own] == nil ? nil : (base, state),
-                    peers: fellows.map(\.hello),
-                    claims: claims)))
+        let plan = DownloadPlan(
+            identity: identity, source: source, snapshot: configuration[own] == nil ? nil : (base, state), peers: fellows.map(\.hello),
+            claims: claims)
+        let reply = WorkReply<Bool> { start, isComplete in
+            guard !isComplete else { return start.finishConversion() }
+            start.conversion?.postpone("cannot download the store from \(source.name) yet", now: start.now)
+        }
+        return .work(.download(plan, reply))
     }
 
     private mutating func decideRestore(_ roster: Roster, newCluster: ClusterID, now: Instant) -> Step {
@@ -187,7 +192,8 @@ struct Conversion: Sendable {
             return .refuse(.identity("etcd's list of members cannot be converted: correct its names and URLs with etcd first"), nil)
         }
         let identity = Identity(member: own, name: plainHello.name, cluster: cluster, configuration: checked.encode())
-        return .work(.convert(ConversionPlan(identity: identity, isShared: claims.restore != nil, peers: peers, claims: claims)))
+        let plan = ConversionPlan(identity: identity, isShared: claims.restore != nil, peers: peers, claims: claims)
+        return .work(.convert(plan, WorkReply { start, _ in start.finishConversion() }))
     }
 
     private func claims(_ state: ConversionClaim.State) -> HelloFeatures {

@@ -10,10 +10,10 @@ extension Start {
         conversion = found
         let isForced = force == .always || force != nil && sabotage == .convertsUnasked
         if etcd.isAlone ? found.isRestored : isForced { return convertAlone() }
-        if found.isRestored { agenda = [.digestEtcd] } else { beginCheck(of: DataSummary(etcd, found.hello)) }
+        if found.isRestored { agenda = [.digestEtcd(WorkReply { $0.digested($1) })] } else { beginCheck(of: DataSummary(etcd, found.hello)) }
     }
 
-    mutating func digested(_ claim: RestoreClaim) {
+    private mutating func digested(_ claim: RestoreClaim) {
         conversion?.digested(claim)
         if let conversion { beginCheck(of: DataSummary(conversion.etcd, conversion.hello)) }
     }
@@ -29,7 +29,7 @@ extension Start {
         directory.record = record
         hasChosenCluster = true
         hasForcedConversion = true
-        agenda.insert(.save(record), at: 0)
+        agenda.insert(.save(record, .done), at: 0)
     }
 
     /// After `ClusterCheck` has let the member go on.
@@ -55,6 +55,6 @@ extension Start {
         // The peers of a restored member learn of the new cluster from it, also while it loads the store.
         if conversion?.restore == nil { conversion = nil }
         force = nil
-        agenda += [.markForce(isSpent: settings.force != nil), .recover(loadsStore: true)]
+        agenda += [.markForce(isSpent: settings.force != nil, .done), .recover(loadsStore: true)]
     }
 }

@@ -13,12 +13,12 @@ extension Start {
             let others = settings.founders.map(\.name).filter { $0 != identity.name }
             if let other = settings.join { report(.info("asking \(other) which cluster it belongs to")) }
             if settings.join == nil, !others.isEmpty { report(.info("waiting to meet \(others.joined(separator: ", "))")) }
-            agenda = [.checkFirstFlags(identity.name)]
+            agenda = [.checkFirstFlags(identity.name, .done)]
             return
         }
         defer { if !hasChosenCluster { search = current } }
         guard now < current.probeAt else {
-            agenda = [.refuseEtcd(settings.peers(of: identity.name))]
+            agenda = [.refuseEtcd(settings.peers(of: identity.name), .probed)]
             return
         }
         let request = RestoreRequest(owner: sabotage == .restoresForeignTimeline ? nil : place.advertisement.owner, choice: settings.choice)
@@ -26,8 +26,8 @@ extension Start {
         case .wait(let complaint):
             if let complaint { show(obstacle: complaint) }
             orders += current.roster.calls(now: now).map { .greet($0, current.hello(to: 0)) }
-        case .pledge(let pledged): agenda = [.rewrite(pledged)]
-        case .inspect: agenda = [.inspect(request)]
+        case .pledge(let pledged): agenda = [.rewrite(pledged, .recovered)]
+        case .inspect: agenda = [.inspect(request, WorkReply { $0.inspected($1.archive, setAside: $1.setAside) })]
         case .refuse(let refusal): verdict = .refuse(refusal)
         case .found(let identity, let first):
             endSearch()
@@ -35,7 +35,11 @@ extension Start {
         case .restore(let identity):
             endSearch()
             report(.warning("every member is empty: restoring the cluster from \(settings.archive ?? "the archive")"))
-            agenda = [.restore(identity, request)]
+            let restored = WorkReply<(log: LogSummary?, saved: StartRecord)> { start, outcome in
+                start.recovered(outcome.log)
+                start.directory.record = outcome.saved
+            }
+            agenda = [.restore(identity, request, restored)]
         }
     }
 
@@ -54,10 +58,10 @@ extension Start {
         if earlier.isEmpty, isAutomatic { record.lineage.begin(atMs: wallMs) }
         for known in earlier.compactMap(\.features.record) { record.lineage.merge(known.lineage) }
         directory.record = record
-        agenda = [.settle(identity, among: peers)] + (record.lineage == Lineage() ? [] : [.save(record)])
+        agenda = [.settle(identity, among: peers, .recovered)] + (record.lineage == Lineage() ? [] : [.save(record, .done)])
     }
 
-    mutating func inspected(_ contents: ArchiveContents, setAside folder: String?) {
+    private mutating func inspected(_ contents: ArchiveContents, setAside folder: String?) {
         let url = settings.archive ?? ""
         let found: EarlierData =
             switch contents {

@@ -13,49 +13,53 @@ extension Fleet {
     func perform(_ work: StartWork, on member: Machine) throws -> WorkResult {
         let limits = plan.storageLimits
         switch work {
-        case .open: return .opened(try member.volume.open())
-        case .checkFirstFlags, .refuseEtcd: break
-        case .listen: return .listening(member.place)
-        case .examine(let damage):
+        case .open(let reply): return reply(try member.volume.open())
+        case .checkFirstFlags(_, let reply), .refuseEtcd(_, let reply): return reply(())
+        case .listen(_, let reply): return reply(member.place)
+        case .examine(let damage, let reply):
             let repair = try Repair(
                 damage, in: member.disk, storageLimits: limits, limits: plan.nodeLimits, now: member.clock.instant(at: now))
             note(member.number, turningPoint: true, "finds damage: \(damage.summary)")
             member.repair = repair
-            return .summarized(DataSummary(repair))
-        case .readEtcd: if let etcd = member.volume.etcd { return .foundEtcd(etcd) }
-        case .digestEtcd: preconditionFailure("`RestoreRun` covers restored copies")
-        case .convert(let conversion): try convert(&member.volume, by: conversion)
-        case .survey(let sources, _):
-            return .surveyed(
-                sources.compactMap { source in node(of: source, from: member).map { (source.member, $0.node.replica.holdings) } })
-        case .download(let download): return try self.download(by: download, to: member) ? .done : .interrupted
-        case .inspect(let request):
+            return reply(DataSummary(repair))
+        case .markForce(let isSpent, let reply):
+            member.volume.hasSpentForce = isSpent
+            return reply(())
+        case .save(let record, let reply):
+            member.volume.record = record.line
+            return reply(())
+        case .load(let reply): return reply(member.reading { () throws(RecoveryFailure) in try load(member) })
+        case .inspect(let request, let reply):
             let contents = sharedArchive.map { ArchiveContents(of: $0, for: request) } ?? .nothing
-            return .inspected(contents, setAside: member.volume.hasDataSetAside ? "removed-ID" : nil)
-        case .markForce(let isSpent): member.volume.hasSpentForce = isSpent
-        case .save(let record): member.volume.record = record.line
-        case .load: do { return try load(member) } catch { return .damaged(error) }
-        case .create(let identity): return member.keep(try Storage.make(identity, in: member.disk, limits: limits))
-        case .recover(let loadsStore):
-            do { return member.keep(try recover(member, loadsStore: loadsStore)) } catch { return .damaged(error) }
-        case .emptyLog:
+            return reply((contents, member.volume.hasDataSetAside ? "removed-ID" : nil))
+        case .create(let identity, let reply): return reply(member.keep(try Storage.make(identity, in: member.disk, limits: limits)))
+        case .recover(let loadsStore, let reply):
+            return reply(member.reading { () throws(RecoveryFailure) in member.keep(try recover(member, loadsStore: loadsStore)) })
+        case .emptyLog(let reply):
             var remains = try Remains(member.disk, limits: limits)
             try remains?.emptyLog()
-            return member.keep(try recover(member))
-        case .rewrite(let identity), .settle(let identity, _):
-            return member.keep(
-                try member.recovered.map {
-                    try Storage.rewrite($0, in: member.disk, limits: limits) { $0.write(token: 1, identity: identity) }
-                })
-        case .restore(let identity, let request): return try restore(as: identity, for: request, on: member)
-        case .force(let record):
+            return reply(member.keep(try recover(member)))
+        case .rewrite(let identity, let reply), .settle(let identity, _, let reply):
+            let rewritten = try member.recovered.map {
+                try Storage.rewrite($0, in: member.disk, limits: limits) { $0.write(token: 1, identity: identity) }
+            }
+            return reply(member.keep(rewritten))
+        case .restore(let identity, let request, let reply): return reply(try restore(as: identity, for: request, on: member))
+        case .force(let record, let reply):
             let forced = try member.recovered.map { disk in
                 try ForcedCluster.force(disk, in: member.disk, as: record.cluster, limits: limits) { member.volume.record = record.line }
                     ?? disk
             }
-            return member.keep(forced)
+            return reply(member.keep(forced))
+        case .readEtcd(let reply):
+            guard let etcd = member.volume.etcd else { preconditionFailure("the volume has no files of etcd's") }
+            return reply(etcd)
+        case .digestEtcd: preconditionFailure("`RestoreRun` covers restored copies")
+        case .convert(let conversion, let reply): return reply(try convert(&member.volume, by: conversion))
+        case .survey(let sources, _, let reply):
+            return reply(sources.compactMap { source in node(of: source, from: member).map { (source.member, $0.node.replica.holdings) } })
+        case .download(let download, let reply): return reply(try self.download(by: download, to: member))
         }
-        return .done
     }
 
     private func recover(_ member: Machine, loadsStore: Bool = true) throws(RecoveryFailure) -> Recovered? {
@@ -69,7 +73,7 @@ extension Fleet {
         return recovered
     }
 
-    private func load(_ member: Machine) throws(RecoveryFailure) -> WorkResult {
+    private func load(_ member: Machine) throws(RecoveryFailure) -> DataSummary {
         guard let disk = member.recovered.take(), let first = disk.bootstrap, let start = member.start else {
             preconditionFailure("a node was ordered for a member without a cluster")
         }
@@ -88,10 +92,10 @@ extension Fleet {
         replica.isWatched = sink != nil
         let process = Machine.Process(start.makeNode(replica, on: log, limits: nodeLimits, features: member.volume.claims, now: time))
         member.loaded = process
-        return .summarized(DataSummary(process.node))
+        return DataSummary(process.node)
     }
 
-    private func restore(as founder: Identity, for request: RestoreRequest, on member: Machine) throws -> WorkResult {
+    private func restore(as founder: Identity, for request: RestoreRequest, on member: Machine) throws -> (LogSummary?, StartRecord) {
         guard let sharedArchive else { preconditionFailure("a restore was ordered without an archive") }
         var keyspace = Keyspace()
         var identity = founder
@@ -104,7 +108,7 @@ extension Fleet {
         try RestoredCluster.fill(member.disk, as: identity, with: keyspace, limits: plan.storageLimits)
         member.volume.record = record.line
         member.volume.isDraft = false
-        return member.keep(try recover(member), record)
+        return (member.keep(try recover(member)), record)
     }
 
     // MARK: etcd's files, which hold no keys here

@@ -26,28 +26,29 @@ extension Installation {
         do { result = try perform(work, on: machine) } catch {
             if !isDoomed, !(error is ArchiveError) { return report("recovery", machine, "cannot start: \(error)") }
         }
-        witness(work, result, on: machine, before: before)
+        witness(work, isFinished: result != nil, on: machine, before: before)
         guard !isDoomed, var result else { return cutPower(of: machine) }
-        if case .inspect = work, installer.hasArchive { result = .inspected(.data(obstacle: nil), setAside: nil) }
+        if case .inspect(_, let reply) = work, installer.hasArchive { result = reply((.data(obstacle: nil), nil)) }
         advanceStart(of: machine, .finished(result))
     }
 
-    /// `result` is nil if the work was interrupted.
-    private func witness(_ work: StartWork, _ result: WorkResult?, on machine: Machine, before: Recovered?) {
-        switch (work, result) {
-        case (.create(let identity), _) where kind == .automatic: register.catchUps[identity.member] = register.commitIndex
-        case (.emptyLog, _) where pedigree[machine]?.firstWrite != nil: report("keeps-data", machine, "erases acknowledged writes")
-        case (.markForce(isSpent: false), _): machine.volume.forcedInto = nil
-        case (.force(let record), _):
+    private func witness(_ work: StartWork, isFinished: Bool, on machine: Machine, before: Recovered?) {
+        switch work {
+        case .create(let identity, _) where kind == .automatic: register.catchUps[identity.member] = register.commitIndex
+        case .emptyLog where pedigree[machine]?.firstWrite != nil: report("keeps-data", machine, "erases acknowledged writes")
+        case .markForce(isSpent: false, _): machine.volume.forcedInto = nil
+        case .force(let record, _):
             guard let before, machine.volume.record == record.line else { return }
             if kind == .mishandled { return checkForce(of: before, record, on: machine) }
-            if result != nil { register.fork(to: record.cluster, through: min(machine.last.appliedIndex, before.lastIndex)) }
-        case (.convert(let conversion), _) where conversion.identity.cluster != release.etcdCluster:
+            if isFinished { register.fork(to: record.cluster, through: min(machine.last.appliedIndex, before.lastIndex)) }
+        case .convert(let conversion, _) where conversion.identity.cluster != release.etcdCluster:
             report("force", machine, "forces itself out of an etcd cluster whose quorum answers")
-        case (.restore(_, let request), .recovered(_, let record?)):
-            guard let chosen = try? release.archive.automaticRestore(for: request) else { return }
+        case .restore(_, let request, _) where isFinished:
+            guard let chosen = try? release.archive.automaticRestore(for: request),
+                let record = machine.volume.record.flatMap(StartRecord.init(line:))
+            else { return }
             checkRestore(of: chosen.plan.base.timeline, as: record.cluster, on: machine)
-        case (.load, .summarized):
+        case .load:
             guard let cluster = machine.loaded?.node.identity.cluster else { return }
             machine.volume.cluster = cluster
             installer.loadedAt[machine.number] = time

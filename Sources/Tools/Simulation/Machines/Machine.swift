@@ -104,6 +104,7 @@ final class Machine {
     @exclusivity(unchecked) private(set) var process: Process?
     /// What the start's last work has left, and the node that waits for its verdict.
     var recovered: Recovered?
+    var readFailure: RecoveryFailure?
     var restorer: Restorer?
     var loaded: Process?
     var repair: Repair?
@@ -244,9 +245,16 @@ final class Machine {
         return start?.step(input, beside: &process.node) ?? []
     }
 
-    func keep(_ found: Recovered?, _ record: StartRecord? = nil) -> WorkResult {
+    func keep(_ found: Recovered?) -> LogSummary? {
         recovered = found
-        return .recovered(found.map(LogSummary.init), record)
+        return found.map(LogSummary.init)
+    }
+
+    /// For work that may find damage.
+    func reading<Value>(_ work: () throws(RecoveryFailure) -> Value) -> Result<Value, RecoveryFailure> {
+        let result = Result(catching: work)
+        readFailure = if case .failure(let failure) = result { failure } else { nil }
+        return result
     }
 
     /// Nil if it runs already.

@@ -47,15 +47,15 @@ extension World {
         case .create:
             // A blank disk under a name that has voted: whoever answers must keep it out. Then the operator gives it up.
             later(.milliseconds(50), on: member) { self.stayOut(member, "its disk is blank: the others know it under an id that it lost") }
-        case .settle(let identity, _):
+        case .settle(let identity, _, _):
             guard admits(identity, on: member) else { return }
             if plan.groups.contains(.process) { fate = member.dice.next(below: 16) }
         default: break
         }
         do {
-            let result = fate == 0 ? .done : try perform(work, on: member)
-            guard fate > 1 else { return crash(member, .someSectors, down: .milliseconds(50)) }
-            check(result, of: work, on: member)
+            let result = fate == 0 ? nil : try perform(work, on: member)
+            guard fate > 1, let result else { return crash(member, .someSectors, down: .milliseconds(50)) }
+            check(work, on: member)
             advanceStart(of: member, .finished(result))
         } catch RecoveryFailure.disk(let error) where !error.isUnreadable {
             note(member.number, turningPoint: true, "cannot start: \(error)")
@@ -80,16 +80,16 @@ extension World {
         return member.isUp
     }
 
-    private func check(_ result: WorkResult, of work: StartWork, on member: Machine) {
-        switch (work, result) {
-        case (_, .damaged(let failure)) where failure.isDamage:
+    private func check(_ work: StartWork, on member: Machine) {
+        switch (work, member.readFailure.take()) {
+        case (_, let failure?) where failure.isDamage:
             guard !oracle.mayBeLost.contains(member.number), !oracle.decayed.contains(member.number) else { return }
             report("recovery", member, "cannot start though nothing damaged its disk: \(failure)")
         case (.examine, _):
             member.hasRepaired = true
             member.hasExaminedDamage = true
-        case (.load, .summarized): oracle.decayed.remove(member.number)
-        case (.recover, .recovered):
+        case (.load, nil): oracle.decayed.remove(member.number)
+        case (.recover, nil):
             guard let recovered = member.recovered, recovered.identity.member == member.id else { return }
             judge(recovered, of: member)
             if member.incarnation > 0 { statistics.restarts += 1 }
