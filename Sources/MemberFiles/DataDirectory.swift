@@ -19,13 +19,14 @@ package struct DataDirectory: Sendable {
     package let needsConversion: Bool
     /// etcd, or its operator's scripts, may be pointed at this directory.
     private let isEtcds: Bool
-    /// Where a removed member's data was moved just now.
+    /// Where the member's earlier data was moved just now.
     package let setAside: DiskPath?
 
     package var path: String { survey.path(of: layout).description }
     package var record: ConversionRecord { survey.record(of: layout) }
     /// The previous start had `--force-new-cluster`.
-    package var forcedMarker: MarkerFile { MarkerFile("forced-new-cluster", in: path) }
+    package var forcedMarker: MarkerFile { Self.forcedMarker(in: path) }
+    static func forcedMarker(in folder: String) -> MarkerFile { MarkerFile("forced-new-cluster", in: folder) }
     /// The guard would keep the previous release out too, so it waits until the upgrade is finalized.
     package var awaitsGuard: Bool { layout == .flat && isEtcds && !survey.guardRecord.exists }
 
@@ -42,6 +43,7 @@ package struct DataDirectory: Sendable {
             throw StartFailure.identity("etcd is running on \(path): \(survey.etcd.databasePath) is locked. Stop it first")
         }
         setAside = try RemovedData(in: survey.root).setAsideIfMarked(root)
+        try RebuiltData(in: survey.root).settle(in: survey)
         try Self.undoInterruptedRestore(survey, root)
         let contents = try survey.contents(mayConvert: convertsEtcdData)
         needsConversion = contents.verdict == .convert
@@ -62,6 +64,7 @@ package struct DataDirectory: Sendable {
         var facts = DirectoryFacts()
         facts.needsConversion = needsConversion
         facts.record = StartRecord(in: path)
+        facts.destination = try Destination(in: survey.root)
         facts.forceMarker = forcedMarker.path
         guard !needsConversion else {
             facts.segmentTimes = (try? survey.etcd.modificationTime()).map { [(UInt64(0), Self.milliseconds($0))] } ?? []
@@ -81,6 +84,23 @@ package struct DataDirectory: Sendable {
 
     private static func milliseconds(_ time: timespec) -> UInt64 {
         UInt64(min(max(time.tv_sec, 0), 1 << 37) * 1_000 + time.tv_nsec / 1_000_000)
+    }
+
+    /// Leaves it on the disk for the next start.
+    package func leave(_ parting: Parting, log: Logger) throws(RealDirectory.Failure) {
+        let removed = RemovedData(in: survey.root)
+        switch parting {
+        case .hold(let record): save(record, log: log)
+        case .setAside(let member, _): try removed.mark(member)
+        case .follow(let member, let destination): try removed.mark(member, then: .follow(destination))
+        case .rebuild(let member, let record, let spendsForce):
+            try RebuiltData(in: survey.root).finishDraft(record, layout: layout, spendsForce: spendsForce)
+            try removed.mark(member, then: .rebuild)
+        }
+    }
+
+    package func save(_ record: StartRecord, log: Logger) {
+        do { try record.save(in: path) } catch { log.warning("cannot record the cluster's lineage: \(error)") }
     }
 
     package func removedFolders() throws -> [DiskPath] { try root.foreignNames().filter(RemovedData.isFolder).map { survey.root / $0 } }

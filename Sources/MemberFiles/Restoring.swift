@@ -21,21 +21,30 @@ public struct Restoring: Sendable {
     public let address: String
     /// The last index that the new log does not have.
     public let base: Index
+    /// For every member, whatever its list of members says.
+    public let followCode: FollowCode
     /// Nil unless the data is that of another Swiftwater cluster.
     private let record: StartRecord?
 
     /// - Parameters:
     ///   - index: the last entry that the old cluster is known to have had.
     ///   - source: the old cluster; 0 if it is not known.
+    ///   - lineage: that of the old cluster, if its directory has recorded one.
     ///   - archived: what was restored from an archive.
-    public init(name: String, address: String, behind index: Index, of source: ClusterID, archived: Restoration?) {
+    public init(name: String, address: String, behind index: Index, of source: ClusterID, lineage: Lineage?, archived: Restoration?) {
         member = MemberID(UInt64.random(in: 1 ... .max))
         self.name = name
         self.address = address
         base = RestoredCluster.base(behind: index, nowMs: wallMilliseconds())
         cluster = archived?.parentage.child(salt: .random(in: 1 ... .max)) ?? Self.configuration(member, name, address).clusterID
-        let lineage = (archived?.lineage ?? Lineage()).child(of: source, after: base)
-        record = source == 0 ? nil : StartRecord(cluster: cluster, lineage: lineage)
+        let child = (archived?.lineage ?? lineage ?? Lineage()).child(of: source, after: base)
+        record = source == 0 ? nil : StartRecord(cluster: cluster, lineage: child)
+        followCode = FollowCode(cluster, replacing: source)
+    }
+
+    /// What a stopped member of that cluster has recorded in its folder.
+    public static func lineage(of cluster: ClusterID, in folder: String) -> Lineage? {
+        StartRecord(in: folder).flatMap { $0.cluster == cluster ? $0.lineage : nil }
     }
 
     private static func configuration(_ member: MemberID, _ name: String, _ address: String) -> Configuration {

@@ -1,5 +1,6 @@
 import Consensus
 import Disk
+import Start
 
 // Earlier releases ignore a file whose name begins with a dot.
 extension StartRecord {
@@ -12,4 +13,22 @@ extension StartRecord {
     }
 
     package func save(in folder: String) throws(RealDirectory.Failure) { try MarkerFile(Self.fileName, in: folder).overwrite(line) }
+}
+
+extension Destination {
+    static let fileName = ".following"
+
+    init?(in root: DiskPath) throws(RealDirectory.Failure) {
+        guard let line = try MarkerFile(Self.fileName, in: root.description).lines().first else { return nil }
+        self.init(line: line)
+    }
+
+    /// Nil removes the file. A crash leaves the old one or the new one.
+    package static func save(_ destination: Destination?, in root: DiskPath) throws(RealDirectory.Failure) {
+        let file = MarkerFile(fileName, in: root.description)
+        guard let destination else { return try file.remove() }
+        let draft = MarkerFile("\(fileName)-draft", in: root.description)
+        try draft.write([destination.line])
+        try draft.rename(to: file)
+    }
 }

@@ -22,6 +22,7 @@ final class RepairRunner {
     struct State: Sendable {
         var configuration: Configuration
         var obstacle: String?
+        var isStuck = false
         var result: Result<Repair.Report, RecoveryFailure>?
         fileprivate var questions: [Repair.Question] = []
         fileprivate var answer: Answer?
@@ -45,7 +46,8 @@ final class RepairRunner {
             }
             let questions = repair.questions(now: Loop.now)
             return State(
-                configuration: repair.configuration, obstacle: repair.obstacle, result: repair.result, questions: questions, answer: answer)
+                configuration: repair.configuration, obstacle: repair.obstacle, isStuck: repair.isStuck, result: repair.result,
+                questions: questions, answer: answer)
         }
     }
 
@@ -55,6 +57,7 @@ final class RepairRunner {
     let identity: Identity
     private(set) var state: State
     private var onQuestion: ((Repair.Question) -> Void)?
+    var onStuck: ((Bool) -> Void)?
     var onEnd: ((Result<Repair.Report, RecoveryFailure>) -> Void)?
     /// Called for each new obstacle. One may last for a single step, so polling `state` would miss it.
     var onObstacle: ((String) -> Void)?
@@ -102,6 +105,7 @@ final class RepairRunner {
 
     private func finish(_ next: State) {
         if let obstacle = next.obstacle, obstacle != state.obstacle { onObstacle?(obstacle) }
+        if next.isStuck != state.isStuck { onStuck?(next.isStuck) }
         state = next
         completions.removeFirst()(next.answer)
         for question in next.questions { onQuestion?(question) }

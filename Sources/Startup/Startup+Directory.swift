@@ -1,3 +1,4 @@
+import Archive
 import Base
 import Consensus
 import Disk
@@ -16,7 +17,7 @@ extension Startup {
         try await offLoop { [options, log] in
             let directory = try DataDirectory(options.dataDirectory, convertsEtcdData: options.recovery.convertsEtcdData)
             if let folder = directory.setAside {
-                log.warning("moved the removed member's data to \(folder): keep it until you know that no write exists only there")
+                log.warning("moved this member's earlier data to \(folder): keep it until you know that no write exists only there")
             }
             if let floor = try CopyFloor.ofCopy(in: directory.path), try Storage.trimCopy(in: directory.files, after: floor) {
                 log.warning("\(directory.path) was copied while its member ran: dropped the incomplete writes from the time of the copy")
@@ -80,6 +81,19 @@ extension Startup {
             let forced = try ForcedCluster.force(disk, in: $0, as: record.cluster) { try record.save(in: directory.path) }
             try ShortLog.forget(in: directory.path)
             return forced ?? disk
+        }
+    }
+
+    func draft(_ plan: RebuildPlan, in directory: DataDirectory) async throws(StartFailure) -> String? {
+        options.releaseFreeMemory()
+        progress.enter("rebuilding the cluster")
+        return try await offLoop { [progress, archive = options.archive?.archive] in
+            let files = MeteredDirectory(directory.files) { progress.enter("rebuilding the cluster", bytes: $0) }
+            let draft: RealDirectory
+            do { draft = try RebuiltData(in: directory.survey.root).beginDraft() } catch { return "the rebuild cannot begin: \(error)" }
+            return plan.write(into: draft, from: files, or: archive, nowMs: wallMilliseconds) {
+                progress.enter("restoring the archive", bytes: $0, of: $1)
+            }
         }
     }
 

@@ -64,7 +64,7 @@ extension Startup {
             if let repair, repair.hasRoom, peer.cluster == repair.identity.cluster, let placed = peer.configuration {
                 repair.run(.learn(placed))
             }
-            guard let answer = starter.start.hello(to: peer.from) else { return call.fail(server.unknownMethod, trailers: .notApplied) }
+            guard let answer = starter.start.answer(to: peer) else { return call.fail(server.unknownMethod, trailers: .notApplied) }
             call.reply(Wire.Codec().encode(answer))
         }
     }

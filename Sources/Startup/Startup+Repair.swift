@@ -7,6 +7,7 @@ import LogFormat
 import Logging
 import MemberFiles
 import Node
+import Replica
 import Server
 import Start
 import Storage
@@ -20,7 +21,7 @@ extension Startup {
         let files = MeteredDirectory(directory) { [progress] in progress.enter("repairing the data directory", bytes: $0) }
         let limits = NodeLimits(electionTimeout: options.electionTimeout)
         let repair = try await offLoop { try Repair(damage, in: files, limits: limits, now: Loop.now) }
-        let summary = DataSummary(repair)
+        let summary = DataSummary(repair, readable: try await offLoop { Salvage.end(of: files) })
         self.repair = RepairRunner(repair, on: loop)
         wasDamaged = true
         log.error(
@@ -33,6 +34,7 @@ extension Startup {
         guard let repair else { preconditionFailure("a repair was ordered before its examination") }
         serveRemains(on: listening.server)
         repair.onObstacle = { [log] in log.warning("the repair is blocked: \($0)") }
+        repair.onStuck = { starter.step(.repairing(isStuck: $0)) }
         repair.onEnd = { [self] in endRepair(with: $0, for: starter) }
         repair.begin { [self, identity = repair.identity] in ask($0, at: starter.start.endpoint(of: $0.peer), as: identity) }
     }

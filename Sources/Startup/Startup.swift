@@ -111,6 +111,13 @@ public actor Startup {
         case .markForce(let isSpent, let reply):
             return reply(try await offLoop { [marker = directory.forcedMarker] in try isSpent ? marker.write() : marker.remove() })
         case .save(let record, let reply): return reply(try await offLoop { [directory, log] in directory.save(record, log: log) })
+        case .mark(let destination, let reply):
+            return reply(try await offLoop { [root = directory.survey.root] in try Destination.save(destination, in: root) })
+        case .draft(let plan, let reply):
+            node = nil
+            return reply(try await draft(plan, in: directory))
+        case .discardDraft(let reply):
+            return reply(try await offLoop { [survey = directory.survey] in try RebuiltData(in: survey.root).settle(in: survey) })
         case .load(let reply):
             do { return reply(.success(try await load(from: directory, for: starter.start))) } catch {
                 return reply(.failure(try Self.damage(in: error)))

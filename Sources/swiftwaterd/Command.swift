@@ -7,6 +7,7 @@ import MemberFiles
 import Platform
 import Replica
 import Server
+import Start
 import Startup
 import TLS
 
@@ -219,7 +220,11 @@ struct Command: ParsableCommand {
         let (merged, resolved, warnings) = try resolve(settings, quotaCeiling: quotaCeiling)
         var options = resolved
         var invocation = invocation
-        options.recovery.choice.usesVariables = !invocation.flagNames.isEmpty
+        if !invocation.flagNames.isEmpty {
+            // Bitnami's chart sets the variable too, but has no automatic membership.
+            let isInChart = options.membership.start == .auto && ProcessInfo.processInfo.environment["MY_POD_NAME"] != nil
+            options.recovery.choice.deployment = isInChart ? .chart : .variables
+        }
         options.recovery.etcdOnly = invocation.etcdOnly
         invocation.warnings += warnings
         do throws(StartFailure) {

@@ -76,10 +76,10 @@ archive:
   # A secret whose entry archive.key encrypts the archive.
   keySecret: ""
 
-# After a majority of the volumes is lost for good: the pod whose data becomes a new cluster. Ignored if a quorum answers.
-forceNewClusterOn: ""
-# The code that a waiting pod prints, to go on with a force or a restore that loses writes. It fits no later question.
+# The code that a waiting pod prints, to rebuild the cluster, follow it, or confirm a restore. It is safe to leave set.
 recoveryChoice: ""
+# The pod whose data becomes a new cluster, unless a quorum answers. Prefer recoveryChoice.
+forceNewClusterOn: ""
 # Upgrades even if that restarts a pod which the quorum needs while another is down.
 allowQuorumLoss: false
 

@@ -1,5 +1,6 @@
 import Base
-import Consensus
+public import Consensus
+import Keyspace
 import LogFormat
 public import Node
 import Replica
@@ -15,7 +16,10 @@ public struct DataSummary: Sendable {
     let configuration: Configuration
     /// The members whose addresses the data records.
     let recorded: [Configuration.Member]
+    /// Of damaged data, as far as it can be read.
     var copy: CopyState
+    /// The last entry of which the disk has anything.
+    let heldThrough: Index
 
     // The rest is known only of intact data.
 
@@ -25,6 +29,7 @@ public struct DataSummary: Sendable {
     /// It follows a leader as a committed member.
     private(set) var isSettled = false
     private(set) var hasHadPlace = false
+    private(set) var hasUsers = false
     private(set) var isRemoved = false
     /// The present leader has taken a client's write.
     private(set) var hasFreshWrite = false
@@ -43,6 +48,7 @@ public struct DataSummary: Sendable {
         recorded = node.replica.configuration.members
         let isLed = node.replica.leader != nil && !node.replica.isRemoved
         copy = CopyState(end: node.replica.durableEnd)
+        heldThrough = node.replica.durableEnd.index
         copy.revision = node.replica.revision
         copy.hasLeader = isLed
         copy.committed = max(node.replica.logEnds.committed, node.replica.hasLostEntries ? node.replica.lostThrough : 0)
@@ -51,6 +57,7 @@ public struct DataSummary: Sendable {
         isLeader = node.replica.role == .leader
         isRemoved = node.replica.isRemoved
         hasHadPlace = node.hasHadPlace
+        hasUsers = node.replica.auth.isOn
         isSettled = isLed && !node.replica.isWarmingUp && node.replica.configuration[node.replica.id] != nil
         hasFreshWrite = isLed && node.replica.lastWrite.term == node.replica.term
         isAheadOfDisk = node.replica.appliedIndex > node.replica.durableIndex
@@ -59,8 +66,8 @@ public struct DataSummary: Sendable {
         whyNotEnrolled = node.whyNotEnrolled
     }
 
-    /// `Start` adds the member's address.
-    public init(_ repair: Repair) {
+    /// `Start` adds the member's address. `readable` is `Salvage.end`.
+    public init(_ repair: Repair, readable: LogPosition) {
         let identity = repair.identity
         form = .damaged
         cluster = identity.cluster
@@ -69,7 +76,9 @@ public struct DataSummary: Sendable {
         hello = Hello(
             cluster: cluster, from: identity.member, to: 0, name: identity.name, address: "", configuration: repair.own.configuration,
             version: "")
-        copy = CopyState(end: repair.own.end)
+        copy = CopyState(end: readable)
+        copy.committed = repair.own.committed
+        heldThrough = repair.own.end.index
     }
 
     init(_ etcd: EtcdData, _ hello: Hello) {
@@ -77,6 +86,7 @@ public struct DataSummary: Sendable {
         cluster = etcd.cluster
         self.hello = hello
         copy = CopyState(end: etcd.copy.end)
+        heldThrough = etcd.copy.end.index
         configuration = etcd.configuration(holders: etcd.members.map(\.id))
         recorded = etcd.members
     }
@@ -84,6 +94,8 @@ public struct DataSummary: Sendable {
     var id: MemberID { hello.from }
     var name: String { hello.name }
     var isLed: Bool { copy.hasLeader }
+    /// A committed configuration has it, and it follows a leader.
+    var isAdmitted: Bool { isSettled && hello.configuration?.index ?? 0 <= copy.committed }
     var voters: [Configuration.Member] { configuration.members.filter(\.isVoter) }
     /// Its log has its removal, which it may have stopped too early to see committed.
     var wasRetired: Bool { isRemoved || configuration.removed.contains(id) }

@@ -10,6 +10,8 @@ public import Storage
 public enum RestoredCluster {
     /// What stands in a snapshot must have been committed in some term.
     static let term: Term = 1
+    /// Only one member rebuilds, so `refuseSeparateRestores` must not take its data for a restore's.
+    static let rebuiltTerm: Term = 2
 
     /// The log continues at the microseconds since 1970. No other cluster has reached that index, so no session id repeats (it derives
     /// from an index). If the clock is far behind, the log continues ten billion entries after the old one.

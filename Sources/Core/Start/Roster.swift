@@ -22,6 +22,8 @@ struct Roster: Sendable {
         fileprivate(set) var outcome: Result<Hello, CallFailure>?
         /// It outlasts calls that fail.
         fileprivate(set) var lastHello: Hello?
+        /// What it has told in place of refusing the latest call, which counts as failed all the same.
+        fileprivate var busyHello: Hello?
         fileprivate(set) var answeredAt = Instant.zero
         fileprivate var failures = 0
         /// `.never` while it is being asked.
@@ -32,6 +34,7 @@ struct Roster: Sendable {
         var failure: CallFailure? { if case .failure(let failure) = outcome { failure } else { nil } }
         /// It runs, but cannot say yet what data it has.
         var isBusy: Bool { failure?.cause == .starting || failure?.cause == .repairing }
+        var busyAnswer: PeerAnswer? { outcome == nil ? nil : busyHello.map { PeerAnswer(self, $0) } }
     }
 
     typealias Place = (name: String, endpoints: [String])
@@ -45,6 +48,8 @@ struct Roster: Sendable {
     var contacts: [Contact] { all.filter { $0.role != .ownFormerAddress } }
     var ownFormerAddress: Contact? { all.first { $0.role == .ownFormerAddress } }
     var answers: [PeerAnswer] { contacts.compactMap { contact in contact.hello.map { PeerAnswer(contact, $0) } } }
+    var busyAnswers: [PeerAnswer] { contacts.compactMap(\.busyAnswer) }
+    var haveExpectedCallsEnded: Bool { contacts.allSatisfy { $0.role != .expected || $0.outcome != nil } }
     var haveAllAnswered: Bool { contacts.allSatisfy { $0.hello != nil } }
     var haveAllCallsEnded: Bool { contacts.allSatisfy { $0.outcome != nil } }
 
@@ -90,6 +95,8 @@ struct Roster: Sendable {
     @discardableResult
     mutating func heard(_ outcome: Result<Hello, CallFailure>, to call: StartCall, now: Instant, pause: Interval = pause) -> PeerAnswer? {
         guard let place = all.firstIndex(where: { $0.name == call.name && $0.endpoints.contains(call.endpoint) }) else { return nil }
+        all[place].busyHello = outcome.busyHello
+        let outcome = all[place].busyHello?.features.busy.map { .failure($0.failure) } ?? outcome
         all[place].outcome = outcome
         guard all[place].role != .ownFormerAddress else { return nil }
         all[place].askAt = now + pause
@@ -106,5 +113,17 @@ struct Roster: Sendable {
 extension Roster.Contact {
     fileprivate func isAt(_ endpoint: String) -> Bool {
         role != .ownFormerAddress && endpoints.contains { $0 == endpoint || $0.endpointAddress == endpoint.endpointAddress }
+    }
+}
+
+extension Result<Hello, CallFailure> {
+    var busyHello: Hello? { if case .success(let hello) = self, hello.features.busy != nil { hello } else { nil } }
+}
+
+extension HelloFeatures.Busy {
+    fileprivate var failure: CallFailure {
+        self == .loading
+            ? CallFailure("it is loading its data", isUndone: true, cause: .starting)
+            : CallFailure("it is repairing its damaged disk", isUndone: true, cause: .repairing)
     }
 }

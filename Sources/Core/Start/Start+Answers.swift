@@ -1,9 +1,32 @@
 public import Base
 public import Consensus
+import LogFormat
+import Node
 
 // What a member tells its peers, clients and probes until its node runs.
 extension Start {
     /// The answer to a greeting. Nil: the call fails with `refusal`.
+    public func answer(to caller: Hello) -> Hello? { hello(to: caller.from) ?? (caller.features.takesBusyAnswer ? busyHello : nil) }
+
+    /// A damaged member tells how far it can read. One that is loading tells its ancestry, which holds the members of older clusters.
+    private var busyHello: Hello? {
+        if var hello = check?.hello(to: 0) {
+            hello.features.busy = mayRepair ? .repairing : .damaged
+            return hello
+        }
+        guard let place, let record = directory.record, let identity = directory.identity, record.cluster == identity.cluster else {
+            return nil
+        }
+        var hello = Hello(
+            cluster: identity.cluster, from: identity.member, to: 0, name: identity.name, address: place.address.description,
+            configuration: nil, version: settings.version)
+        hello.features.record = record
+        hello.features.busy = .loading
+        place.advertisement.add(to: &hello)
+        return hello
+    }
+
+    /// Nil while it is loading or repairing its data.
     public func hello(to peer: MemberID) -> Hello? {
         if let search { return search.hello(to: peer) }
         guard let conversion, conversion.restore != nil || check != nil else {
@@ -15,7 +38,9 @@ extension Start {
     }
 
     /// Its data is damaged, and the repair has not ended.
-    public var isRepairing: Bool { repair == .due || repair == .running }
+    public var isRepairing: Bool { repair != .unneeded && repair != .finished }
+    /// Its repair may still succeed. None is begun while the member is held, or is asked to rebuild.
+    var mayRepair: Bool { repair == .running || repair == .due && !isHeld && !isAskedToRebuild }
     public var isHeld: Bool { if case .hold = verdict { true } else { false } }
 
     /// Whom the member waits for; nil while it has work of its own.

@@ -1,3 +1,4 @@
+import Archive
 @_spi(Sabotage) import Base
 import Consensus
 import LogFormat
@@ -85,17 +86,20 @@ extension Start {
     mutating func refuseSeparateRestores(_ log: LogSummary) -> Bool {
         guard RestoredCluster.isRestored(log.lastIndex), log.hardState == HardState(term: RestoredCluster.term), settings.force == nil
         else { return false }
+        let cluster = log.identity.cluster
+        guard settings.followCode?.cluster != cluster else { return false }
         let others = settings.peers(of: log.identity.name)
         // Members that have the same list agree on its first name.
         let shared = isAutomatic ? settings.founders.map(\.name) : settings.nativeList.map(\.name)
         guard !others.isEmpty, shared.min() != log.identity.name else { return false }
+        let code = FollowCode(cluster, replacing: record(of: cluster).lineage.ancestors.first?.cluster ?? 0)
         verdict = .refuse(
             .identity(
                 """
                 \(settings.directory) was restored as a new cluster of one, but the flags name other members \
-                (\(others.joined(separator: ", "))), and restoring each would give separate clusters. Start one restored member with \
-                --force-new-cluster, and add the others with empty directories. Under etcd's flags, you can instead run \
-                'swiftwater etcd-snapshot', and restore its file on every member with etcdutl
+                (\(others.joined(separator: ", "))), and restoring each would give separate clusters. If this is the one to keep, move the \
+                other restored directories aside, and \(settings.choice.step(setting: "\(code)")). Under etcd's flags, \
+                you can instead run 'swiftwater etcd-snapshot', and restore its file on every member with etcdutl
                 """))
         return true
     }

@@ -31,9 +31,8 @@ extension Start {
     }
 
     /// The record of a new cluster that continues `old` behind this entry.
-    mutating func successor(of old: StartRecord, after index: Index, keepsID: Bool = false) -> StartRecord {
-        let id = keepsID ? old.cluster : ClusterID(max(dice.next(), 1))
-        var new = StartRecord(cluster: id, lineage: old.lineage.child(of: old.cluster, after: index))
+    mutating func successor(of old: StartRecord, after index: Index, as id: ClusterID? = nil) -> StartRecord {
+        var new = StartRecord(cluster: id ?? ClusterID(max(dice.next(), 1)), lineage: old.lineage.child(of: old.cluster, after: index))
         new.lineage.begin(atMs: max(wallMs, old.activeMs + 1, (old.hold?.forkMs ?? 0) + 1))
         return new
     }
@@ -52,7 +51,7 @@ extension Start {
         if let hold = old.hold {
             report(.warning("this member was held: the new cluster lacks what cluster \(hold.rival) has written since"))
         }
-        var new = successor(of: old, after: log.lastIndex, keepsID: sabotage == .forceKeepsID && log.hasBeenAlone)
+        var new = successor(of: old, after: log.lastIndex, as: sabotage == .forceKeepsID && log.hasBeenAlone ? old.cluster : nil)
         new.isForcing = true
         return new
     }
@@ -71,8 +70,8 @@ extension Start {
     mutating func refuseForcingDamage() {
         verdict = .refuse(
             .identity(
-                "--force-new-cluster needs an intact data directory. 'swiftwater backup FILE --from \(settings.directory)' "
-                    + "rescues what is readable (docs/operate/recovery.md)"))
+                "--force-new-cluster needs an intact data directory. Without that flag, this member repairs its data, or offers to rebuild "
+                    + "the cluster from what it can read (docs/operate/recovery.md)"))
     }
 
     /// True while `--force-new-cluster-on` has yet to settle. Damaged data cannot be forced, so the flag waits for the repair.
@@ -85,7 +84,9 @@ extension Start {
             spendForceFlag()
             return true
         case _ where check.own.form == .damaged: return false
-        case .wait(let text): if let text { show(obstacle: text) }
+        case .wait(let text, let code):
+            let remedies = code.map { check.remedies + [.confirmForce(member: check.own.name, code: $0)] }
+            if let text { show(obstacle: text, remedies ?? []) }
         case .proceed(let warning):
             if let warning { report(.warning(warning)) }
             verdict = .wait

@@ -14,7 +14,7 @@ extension Start {
             invariants.expect(force != .always, otherwise: "it runs without having been forced")
         case .hold:
             invariants.expect(obstacle != nil, otherwise: "it is held, and does not say why")
-            invariants.expect(repair != .running, otherwise: "it repairs data that is held")
+            invariants.expect(repair != .running && repair != .stuck, otherwise: "it repairs data that is held")
         case .wait:
             invariants.expect(repair != .running || check?.hasPassed == true, otherwise: "it repairs without having passed the check")
         case .refuse, .fail, .startOver: break

@@ -15,15 +15,18 @@ extension Start {
     ) -> Node {
         guard let log, let place else { preconditionFailure("a node is built only on order") }
         let address = address(at: place, recorded: replica.configuration[log.identity.member])
+        let destination = directory.destination.flatMap { $0.cluster == log.identity.cluster && !isAutomatic ? $0 : nil }
+        let join = destination?.endpoint ?? settings.join?.description
         var node = Node(
             replica, on: writeAheadLog, identity: log.identity, address: address, httpAddress: httpAddress(address),
-            version: settings.version, limits: limits, join: settings.join?.description, isLearner: settings.isLearner, now: now)
+            version: settings.version, limits: limits, join: join, isLearner: destination?.role?.isLearner ?? settings.isLearner, now: now)
         node.advertisement = place.advertisement
         node.announcements = features
+        node.announcements.role = directory.destination?.role
         if RestoredCluster.isRestored(log.lastIndex) { node.announcements.isRestored = true }
         node.look(forPeersAt: settings.founders.map(\.named))
-        if let other = settings.join {
-            node.claimReservation(through: [other.description])
+        if let join {
+            node.claimReservation(through: [join])
         } else if isAutomatic {
             node.keepPlaceAutomatically(among: settings.founders)
         } else if settings.mode != .all {
@@ -60,6 +63,7 @@ extension Start {
             settings, record(of: own.cluster), own, own.form == .intact ? log : nil, owner: place.advertisement.owner,
             isNew: hasChosenCluster, process: dice.next(), now: now, wallMs: wallMs)
         begun.forceMarker = directory.forceMarker
+        begun.joinedAt = directory.destination?.endpoint
         if let recorded, recorded.address != place.listen.description, !hasChosenCluster, own.form != .etcd {
             begun.roster.askOwnFormerAddress(recorded.endpoint(at: recorded.address))
         }
@@ -79,6 +83,8 @@ extension Start {
             let remedy = own.peerURLs.isEmpty ? "set --advertise" : "run etcdctl member update"
             report(.warning("listening at \(place.address), but peers expect this member at \(own.address): \(remedy)"))
         }
+        // The remedy says how the others join a cluster that was recovered.
+        guard record(of: node.cluster).lineage.ancestors.isEmpty, settings.followCode?.cluster != node.cluster else { return }
         let isAlone = "is ignored: this member is a cluster of one and holds data"
         if let other = settings.join, configuration.members.map(\.id) == [node.hello.from] {
             report(
@@ -102,13 +108,17 @@ extension Start {
 
     mutating func judge() {
         guard var current = check else { return }
+        current.isRepairing = mayRepair
+        current.hasRebuildFailed = rebuildFailure != nil
         orders += current.ask(isForcing: force != nil)
         check = current
         if let probe = conversion?.probe(current.roster, now: now) {
             agenda = [probe]
             return
         }
-        if force == .ifQuorumIsLost, weighForce(current) { return }
+        if weighRebuild(current) { return }
+        let isReplaced = settings.followCode.map(current.isReplaced) ?? false
+        if force == .ifQuorumIsLost, !isReplaced, weighForce(current) { return }
         // A restored copy is what the operator asked for, so it never gives way.
         let outcome = conversion?.restore != nil ? .run : current.decide(waitsForAnswers: !hasChosenCluster || settings.force != nil)
         for note in current.takeNotes() { report(note) }
@@ -123,13 +133,22 @@ extension Start {
                 if agenda.isEmpty { convert(current) }
                 return
             }
-            let text = current.obstacle(ignoresForce: force == nil)
-            show(obstacle: text ?? current.own.whyNotEnrolled, isLogged: text == nil)
+            showObstacle(of: current)
+            if current.own.isAdmitted, directory.destination.take() != nil { agenda.append(.mark(nil, .done)) }
         case .refuse, .fail, .startOver: break
         }
         guard goesOn, repair == .due else { return }
         repair = .running
         orders.append(.repair)
+    }
+
+    private mutating func showObstacle(of check: ClusterCheck) {
+        let isDecided = check.hasPassed || check.record.hold != nil
+        let remedies = isDecided && (isAutomatic || !check.own.wasRetired || isHeld) ? check.remedies : []
+        var cause = check.obstacle(ignoresForce: force == nil)
+        if cause == nil, !check.own.isLed, !remedies.isEmpty { cause = check.own.whyNotEnrolled ?? "no leader is known" }
+        guard let cause else { return show(obstacle: check.own.whyNotEnrolled, remedies, isLogged: remedies.isEmpty) }
+        show(obstacle: rebuildFailure.map { "\(cause); \($0)" } ?? cause, remedies)
     }
 
     // MARK: Beside the running node

@@ -1,5 +1,5 @@
 import Archive
-@_spi(Sabotage) import Base
+@_spi(Sabotage) public import Base
 import Consensus
 import LogFormat
 import Node
@@ -12,8 +12,11 @@ import Storage
 /// converted or served. It goes on beside the running node, because evidence may come late.
 public struct Start: Sendable {
     public internal(set) var verdict = StartVerdict.wait
-    /// Why the member cannot serve, and the way out. The log, `status` and `/readyz` all show this text.
+    /// Why the member cannot serve, followed by `advice`. The log, `status` and `/readyz` all show this text.
     public private(set) var obstacle: String?
+    /// A member that serves may have some too, for other members.
+    public private(set) var remedies: [Remedy] = []
+    public private(set) var advice: Advice?
 
     let settings: StartSettings
     var dice: SplitMix64
@@ -31,6 +34,7 @@ public struct Start: Sendable {
     var force: StartSettings.Force?
     /// It stays `finished`, so that damage is repaired only once.
     var repair = RepairPhase.unneeded
+    var rebuild = RebuildPhase.undecided
     var search: ClusterSearch?
     var conversion: Conversion?
     var hasForcedConversion = false
@@ -39,7 +43,7 @@ public struct Start: Sendable {
     /// While the member knows what data it has.
     var check: ClusterCheck?
 
-    enum RepairPhase { case unneeded, due, running, finished }
+    enum RepairPhase { case unneeded, due, running, stuck, finished }
 
     public init(_ settings: StartSettings, seed: UInt64) {
         self.settings = settings
@@ -86,7 +90,10 @@ public struct Start: Sendable {
             conversion?.greeted(by: hello, now: now)
             check?.greeted(by: hello)
         case .listed(let answer): check?.listed(answer)
-        case .repaired(let failure?): verdict = .fail(failure)
+        case .repairing(let isStuck): if repair == .running || repair == .stuck { repair = isStuck ? .stuck : .running }
+        case .repaired(let failure?):
+            if case .lost = failure, let best = check?.rebuilds.first { show(obstacle: "no repair is possible", [.rebuild(best)]) }
+            verdict = .fail(failure)
         case .repaired:
             endCheck()
             repair = .finished
@@ -122,10 +129,13 @@ public struct Start: Sendable {
 
     mutating func report(_ note: StartNote) { orders.append(.report(note)) }
 
-    /// Logs a new obstacle, unless the node has done so.
-    mutating func show(obstacle text: String?, isLogged: Bool = false) {
-        if let text, text != obstacle, !isLogged { report(.warning(text)) }
-        obstacle = text
+    /// Logs what is new, unless the node has done so. `cluster` is needed only while the member has none.
+    mutating func show(obstacle cause: String?, _ offered: [Remedy] = [], for cluster: ClusterID = 0, isLogged: Bool = false) {
+        let before = obstacle ?? advice?.description
+        remedies = offered
+        advice = offered.advice(for: check?.cluster ?? cluster, settings)
+        obstacle = cause.map { advice?.appended(to: $0) ?? $0 }
+        if let text = obstacle ?? advice?.description, text != before, !isLogged { report(.warning(text)) }
     }
 
     /// The stored record, if it is that of the member's present cluster.

@@ -1,4 +1,4 @@
-public import Archive
+import Archive
 public import Base
 public import Consensus
 public import LogFormat
@@ -25,6 +25,7 @@ public struct DirectoryFacts: Sendable {
     /// A file of another program's.
     public var foreignName: String?
     public var record: StartRecord?
+    public var destination: Destination?
     /// The previous start had a force flag, and has left the marker at this path.
     public var hasSpentForce = false
     public var forceMarker = "the marker"
@@ -47,6 +48,8 @@ public enum StartEvent: Sendable {
     case answered(StartCall, Result<Hello, CallFailure>)
     case greeted(Hello)
     case listed(ArchiveAnswer)
+    /// `Repair.isStuck` has changed.
+    case repairing(isStuck: Bool)
     /// With the failure, if the repair has given up.
     case repaired(RecoveryFailure?)
 }
@@ -96,12 +99,18 @@ public enum StartRefusal: Error, Equatable {
 public enum Parting: Sendable {
     case setAside(MemberID, reason: String)
     case hold(StartRecord)
+    /// Set the data aside, and remember where to go.
+    case follow(MemberID, Destination)
+    /// Set the data aside, and put the draft in its place, with this record. A force flag that is set counts as used.
+    case rebuild(MemberID, StartRecord, spendsForce: Bool)
 
     /// For the log.
     public var reason: String {
         switch self {
         case .setAside(_, let reason): "\(reason): restarting to set its data aside and join again"
         case .hold: "this member must not go on serving: restarting to hold it"
+        case .follow(_, let destination): "restarting to set this member's data aside, and join cluster \(destination.cluster)"
+        case .rebuild(_, let record, _): "restarting to set this member's old data aside, and run the rebuilt cluster \(record.cluster)"
         }
     }
 }

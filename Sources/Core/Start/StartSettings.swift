@@ -32,6 +32,8 @@ public struct StartSettings: Sendable {
     public var force: Force?
     public var choice = RecoveryChoice()
     public var hasPeerListener = false
+    /// A member that joins proves who it is with its certificate, so a cluster with users admits it without an administrator.
+    public var joinsByCertificate = false
     /// `--convert-etcd-data`. As in etcd, a new member's directory may then hold other files.
     public var isInPlaceOfEtcd = false
     /// The archive's URL.
@@ -59,11 +61,16 @@ public struct StartSettings: Sendable {
         founders.filter { $0.name != name }.map(\.endpoint) + (join.map { [$0.description] } ?? [])
     }
 
-    /// A setting that etcd lacks, as this member accepts it. Without a value it is a switch.
-    func spelling(of flag: String, _ value: String? = nil) -> String {
-        guard choice.usesVariables else { return "--\(flag)" + (value.map { " \($0)" } ?? "") }
-        return "SWIFTWATER_\(String(flag.uppercased().map { $0 == "-" ? "_" : $0 }))=\(value ?? "true")"
+    /// Continues a sentence with the step that turns on `--archive-restore`.
+    var archiveRestoreStep: String {
+        switch choice.deployment {
+        case .flags: "set --archive-restore"
+        case .variables: "set SWIFTWATER_ARCHIVE_RESTORE=true"
+        case .chart: "set archive.restore"
+        }
     }
+
+    var followCode: FollowCode? { choice.code.flatMap(FollowCode.init) }
 
     /// `--initial-cluster`, which is the same on every member. etcd's list, which has URLs, need not be.
     var nativeList: [NamedAddress] { founders.filter(\.peerURLs.isEmpty).map(\.named) }
@@ -80,6 +87,8 @@ public struct StartLimits: Sendable {
     /// for a quorum.
     public var silence = Interval.seconds(60)
     public var unlistedSilence = Interval.seconds(10)
+    /// A rebuild waits this long for the archive and for silent voters.
+    public var rebuildPatience = Interval.seconds(20)
     /// After this long without a leader, a member is waking again, and says what is missing.
     public var leaderless = Interval.seconds(3)
     /// From the removal of a serving member until it joins again. It is usually about to be stopped.

@@ -1,8 +1,8 @@
 public import Archive
-public import Base
+import Base
 public import Consensus
 public import LogFormat
-public import Node
+import Node
 public import Storage
 
 /// Work on the disk or the network. Each kind carries the reply that turns its outcome into a `WorkResult`.
@@ -18,6 +18,11 @@ public enum StartWork: Sendable {
     case markForce(isSpent: Bool, WorkReply<Void>)
     /// The host logs a failure, and goes on: a member with a full disk must still start.
     case save(StartRecord, WorkReply<Void>)
+    /// Record which cluster the member follows, or forget it.
+    case mark(Destination?, WorkReply<Void>)
+    /// Drop a node that was built, and write the new files beside the old ones. The outcome is that of `RebuildPlan.write`.
+    case draft(RebuildPlan, WorkReply<String?>)
+    case discardDraft(WorkReply<Void>)
     /// Build the node with `Start.makeNode`.
     case load(WorkReply<Result<DataSummary, RecoveryFailure>>)
     /// Look for data of earlier clusters: in the archive, and in the folder of a removed member.

@@ -118,6 +118,11 @@ package final class StartRunner: @unchecked Sendable {
         switch order {
         case .work(.save(let record, let reply)) where isPastCheck:
             inBackground { [log, directory = setup.directory] in .finished(reply(directory?.save(record, log: log) ?? ())) }
+        case .work(.mark(nil, let reply)) where isPastCheck:
+            inBackground { [log, root = setup.directory?.survey.root] in
+                do { if let root { try Destination.save(nil, in: root) } } catch { log.warning("cannot finish the joining: \(error)") }
+                return .finished(reply(()))
+            }
         case .work(let work): errands.append(.work(work))
         case .greet(let call, let hello): greet(call, with: hello)
         case .list(let question): if let archive = setup.options.archive?.archive { inBackground { .listed(question.run(on: archive)) } }
@@ -128,10 +133,8 @@ package final class StartRunner: @unchecked Sendable {
         case .report(.warning(let text)): log.warning("\(text)")
         case .report(.forced(let cluster)):
             log.warning(
-                """
-                forced a new cluster with only this member. Writes that only the others held are lost; move their data directories aside, \
-                and add them again with empty ones
-                """, metadata: ["cluster": "\(cluster)"])
+                "forced a new cluster with only this member. Writes that only the others held are lost", metadata: ["cluster": "\(cluster)"]
+            )
         case .report(.replaced(let cluster)): log.noteReplacement(by: cluster)
         }
     }
@@ -159,20 +162,10 @@ package final class StartRunner: @unchecked Sendable {
     private func startOver(_ parting: Parting) {
         guard let directory = setup.directory else { preconditionFailure("only a member with data starts over") }
         isStopped = true
-        switch parting {
-        case .hold(let record): directory.save(record, log: log)
-        case .setAside(let member, _):
-            do { try RemovedData(in: directory.survey.root).mark(member) } catch {
-                log.error("cannot mark \(directory.path) as a removed member's: \(error)")
-                if case .disk(_, let cause) = error { return onFailure(.storage(.disk(cause))) }
-            }
+        do { try directory.leave(parting, log: log) } catch {
+            log.error("cannot mark the data in \(directory.path) to be set aside: \(error)")
+            if case .disk(_, let cause) = error { return onFailure(.storage(.disk(cause))) }
         }
         onFailure(.mustStartOver(parting.reason))
-    }
-}
-
-extension DataDirectory {
-    package func save(_ record: StartRecord, log: Logger) {
-        do { try record.save(in: path) } catch { log.warning("cannot record the cluster's lineage: \(error)") }
     }
 }

@@ -16,9 +16,9 @@ struct RestoreArguments: ParsableCommand {
         commandName: "swiftwater restore",
         abstract: "Create a cluster from a backup, an archive, a stopped member's data directory, or an etcd snapshot.",
         discussion: """
-            Creates the data directory of a new cluster's first member. Start it with swiftwaterd --data-dir DIR, then start the other \
-            members with empty directories and --join. The cluster gets a new ID, so it rejects members of the old one. Restore only one \
-            member, because each restore creates its own cluster.
+            Creates the data directory of a new cluster's first member. Then start every member with the recovery choice that it \
+            prints, or add members with empty directories and --join. The cluster gets a new ID, so it rejects members of the old one. \
+            Restore only one member, because each restore creates its own cluster.
 
             Keys keep their values, revisions and versions; users and roles are restored too. The store continues at a revision that the \
             old cluster cannot have reached, without history. Sessions end, and clients open new ones. DIR must be missing or empty. \
@@ -27,9 +27,8 @@ struct RestoreArguments: ParsableCommand {
             SOURCE may be the URL of an archive (swiftwaterd --archive). It is replayed to its end, or to --at or --at-revision. A point \
             that the archive does not hold is refused, with the nearest ones.
 
-            Restore from a data directory when a cluster has permanently lost its quorum, or its only member's disk is damaged. All \
-            readable data is recovered, possible losses are reported, and the source is not modified. If several members survive, use \
-            the one whose last log entry has the highest term, then the highest index; swiftwater inspect shows both.
+            From a data directory, all readable data is recovered, possible losses are reported, and the source is not modified. After \
+            a lost quorum, swiftwater status offers a simpler way, which also finds the best copy.
 
             SOURCE may also be a file from etcdctl snapshot save, or the data directory of an etcd that was stopped cleanly. To migrate \
             a running etcd, see swiftwater import --help.
@@ -77,7 +76,8 @@ struct FirstMember {
     func make(
         of keyspace: consuming Keyspace, from source: RestoreSource, followed: String? = nil, _ format: OutputFormat
     ) throws(Failure) -> Printed {
-        let restoring = Restoring(name: name, address: address, behind: source.index, of: source.cluster, archived: source.archived)
+        let restoring = Restoring(
+            name: name, address: address, behind: source.index, of: source.cluster, lineage: source.lineage, archived: source.archived)
         let revision = followed == nil ? RevisionClock.revision(after: source.revision, at: source.timeMs, nowMs: wallMilliseconds()) : nil
         let (auth, space) = (keyspace.auth, keyspace.space)
         var remarks = source.remarks
@@ -90,7 +90,8 @@ struct FirstMember {
                 line: JSONText.of([
                     ("data_dir", directory), ("name", restoring.name), ("address", restoring.address),
                     ("member_id", "\(restoring.member)"), ("cluster_id", "\(restoring.cluster)"), ("log_begins_behind", restoring.base),
-                    ("follows", followed ?? ""), source.json, ("revision", revision ?? source.revision), ("warnings", remarks),
+                    ("recovery_choice", "\(restoring.followCode)"), ("follows", followed ?? ""), source.json,
+                    ("revision", revision ?? source.revision), ("warnings", remarks),
                     ("auth", JSONText.of([("enabled", auth.isOn), ("users", auth.users.count), ("roles", auth.roles.count)])),
                 ]).text)
         }
@@ -110,7 +111,7 @@ struct FirstMember {
                 "",
                 "start it:    swiftwaterd --name \(restoring.name) --data-dir \(directory) --listen \(restoring.address)",
                 "add others:  swiftwaterd --name NAME --data-dir EMPTY-DIR --listen HOST:PORT --join \(restoring.address)",
-            ] + (next ?? []))
+            ] + (next ?? ["or keep the members' settings, and start each with --recovery-choice \(restoring.followCode)"]))
     }
 }
 
@@ -130,6 +131,7 @@ struct RestoreSource {
     var cluster: ClusterID = 0
     /// False for a data directory that is known to have lost entries.
     var isIntact = true
+    var lineage: Lineage?
     var archived: Restoration?
 
     var headline: String { "\(grouped(UInt64(keyCount))) keys at revision \(revision), from \(origin)" }
@@ -145,6 +147,7 @@ struct RestoreSource {
             (cluster, isIntact) = (
                 member.cluster, member.salvage.missing.isEmpty && member.salvage.lostThrough == nil && member.unsyncedThrough == nil
             )
+            lineage = Restoring.lineage(of: member.cluster, in: path)
             swap(&keyspace, &member.salvage.keyspace)
         } else {
             let file = try BackupFile(path)

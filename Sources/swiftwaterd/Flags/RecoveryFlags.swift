@@ -7,7 +7,7 @@ struct RecoveryFlags: ParsableArguments {
     @Flag(help: "Start from the files of a stopped etcd in --data-dir, and keep the data in its 'member' folder.")
     var convertEtcdData = false
 
-    @Flag(help: "Keep this member's data and remove all other members. Only for a cluster that has permanently lost its majority.")
+    @Flag(help: "Keep this member's data and remove all other members. After a lost quorum, prefer --recovery-choice.")
     var forceNewCluster = false
 
     @Option(
@@ -18,7 +18,7 @@ struct RecoveryFlags: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "Go on with a force or a restore that would lose writes. The waiting member prints the code, which fits no later question.",
+            "Rebuild a cluster that has lost its quorum, or follow the rebuilt one. The status command offers the code, which is safe to leave set.",
             valueName: "code"))
     var recoveryChoice: String?
 

@@ -43,6 +43,8 @@ containers:
         valueFrom: {fieldRef: {fieldPath: metadata.name}}
       - name: ETCD_INITIAL_CLUSTER
         valueFrom: {configMapKeyRef: {name: {{ $name }}-members, key: members}}
+      - name: SWIFTWATER_RECOVERY_CHOICE
+        valueFrom: {configMapKeyRef: {name: {{ $name }}-members, key: recoveryChoice}}
       {{- range $variable, $value := $settings }}
       - {name: {{ $variable }}, value: {{ quote $value }}}
       {{- end }}

@@ -59,9 +59,6 @@ SWIFTWATER_ARCHIVE_KEY_FILE: /etc/swiftwater/archive-key/archive.key
 {{- with .Values.forceNewClusterOn }}
 SWIFTWATER_FORCE_NEW_CLUSTER_ON: {{ quote . }}
 {{- end }}
-{{- with .Values.recoveryChoice }}
-SWIFTWATER_RECOVERY_CHOICE: {{ quote . }}
-{{- end }}
 {{- end -}}
 
 {{/* The secrets that a member mounts, by their folder in /etc/swiftwater. With `items`, a pod waits until the entry exists. */}}

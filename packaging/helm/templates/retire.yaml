@@ -11,11 +11,11 @@
 {{- end -}}
 {{- end -}}
 {{- if $leaving -}}
-{{- /* An installation and a force may be the repair of a cluster without a leader, so that must not fail them. */ -}}
+{{- /* An installation, a force and a recovery choice may be the repair of a cluster without a leader, so that must not fail them. */ -}}
 {{- $lenient := list "--only-with-leader" "--only-these-addresses" -}}
 {{- $jobs := list
   (dict "suffix" "-retire" "when" "pre-upgrade,post-upgrade,pre-rollback,post-rollback"
-    "flags" (empty .Values.forceNewClusterOn | ternary list (append $lenient "--timeout=10s")))
+    "flags" (or .Values.forceNewClusterOn .Values.recoveryChoice | empty | ternary list (append $lenient "--timeout=10s")))
   (dict "suffix" "-shrink" "when" "post-install" "flags" (append $lenient "--timeout=30s")) -}}
 {{- range $jobs }}
 {{- $hook := dict "helm.sh/hook" .when "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}

@@ -88,7 +88,7 @@ extension Archive {
         guard let place = candidates.count == 1 ? 0 : codes.firstIndex(where: request.choice.accepts) else {
             let lines = zip(candidates, codes).map { "\n  \($1): timeline \($0.timeline), through \($0.end)" }
             throw ArchiveError(
-                .usage, "\(problem). To restore one of them, start every member with \(request.choice.setting()):" + lines.joined())
+                .usage, "\(problem). To restore one of them, \(request.choice.step(setting: "CODE")):" + lines.joined())
         }
         let chosen = candidates[place]
         return AutomaticRestore(

@@ -3,9 +3,16 @@
 /// An operator's answer to a member that will not give up writes by itself. The member prints a code for each way on. The code is a digest
 /// of what would be given up, so one that stays in the settings matches no later question.
 public struct RecoveryChoice: Sendable {
+    /// Where the operator sets it.
+    public enum Deployment: Sendable {
+        case flags
+        /// Under the name `etcd`, the settings that etcd lacks are variables.
+        case variables
+        case chart
+    }
+
     public var code: String?
-    /// Under the name `etcd`, the settings that etcd lacks are variables.
-    public var usesVariables = false
+    public var deployment = Deployment.flags
     @_spi(Sabotage) public var sabotage: Sabotage?
 
     public init() {}
@@ -18,8 +25,14 @@ public struct RecoveryChoice: Sendable {
         code == offered || sabotage == .anyChoiceAccepted && code?.first == offered.first
     }
 
-    /// How to give the answer.
-    public func setting(_ code: String = "CODE") -> String {
-        "\(usesVariables ? "SWIFTWATER_RECOVERY_CHOICE=" : "--recovery-choice ")\(code) (with Helm, set recoveryChoice and delete the waiting pods)"
+    /// Continues a sentence with the step that gives the answer. Without names, it is for every member.
+    public func step(setting code: String, on names: [String] = []) -> String {
+        let members = names.isEmpty ? "every member" : names.joined(separator: ", ")
+        let pods = names.isEmpty ? "every pod" : "pod\(names.count == 1 ? "" : "s") \(members)"
+        return switch deployment {
+        case .flags: "restart \(members) with --recovery-choice \(code)"
+        case .variables: "restart \(members) with SWIFTWATER_RECOVERY_CHOICE=\(code) in the environment"
+        case .chart: "run helm upgrade with --reuse-values --set recoveryChoice=\(code), and delete \(pods)"
+        }
     }
 }

@@ -51,7 +51,7 @@ extension ClusterCheck {
         if isPlausible(lastWriteMs) { noteActivity(atMs: min(lastWriteMs, wallMs)) }
         guard storedWrite > record.activeThrough, !isAutomatic || own.form == .etcd else { return }
         noteActivity(atMs: own.copy.writtenMs)
-        record.activeThrough = own.copy.end.index
+        record.activeThrough = own.heldThrough
     }
 
     /// Follows the running node.

@@ -8,38 +8,9 @@ extension ClusterCheck {
     enum ForceOutlook {
         /// This cluster has a quorum: the member's own, or a rival that forcing would compete with.
         case needless(ClusterID)
-        case wait(String?)
+        /// With the code that lets it go on, if only that is missing.
+        case wait(String?, code: String? = nil)
         case proceed(warning: String?)
-    }
-
-    /// Who is there, by the newest configuration that this member or a peer knows.
-    private struct Attendance {
-        let quorum: Int
-        var present = 0
-        /// The voters that have neither answered, nor been replaced at their addresses.
-        var silent: [String] = []
-    }
-
-    private var attendance: Attendance {
-        let counted = fellows.filter { !$0.isRemoved && (dispute(with: $0) == nil || $0.isLed) }
-        let newer = counted.filter { $0.configurationIndex > own.hello.configuration?.index ?? 0 }
-        let configuration = newer.max { $0.configurationIndex < $1.configurationIndex }?.configuration ?? own.configuration
-        var found = Attendance(quorum: configuration.quorum)
-        for voter in configuration.members where voter.isVoter {
-            let isRepairing = roster.contacts.contains { $0.name == voter.name && $0.failure?.cause == .repairing }
-            let answers = counted.contains { $0.hello.from == voter.id && !$0.isHeld }
-            let isAccountedFor = roster.answers.contains { answer in
-                answer.hello.from == voter.id ? answer.cluster != 0 || answer.belongs(to: cluster) : answer.hello.name == voter.name
-            }
-            if voter.id == own.id {
-                if record.hold == nil { found.present += 1 }
-            } else if answers || isRepairing {
-                found.present += 1
-            } else if !isAccountedFor {
-                found.silent.append(voter.name)
-            }
-        }
-        return found
     }
 
     var forceOutlook: ForceOutlook {
@@ -52,16 +23,16 @@ extension ClusterCheck {
         }
         guard hasAskedEnough else { return .wait(nil) }
         let better = betterCopies
-        let code = RecoveryChoice.code("force", for: ["\(cluster) \(own.id)"] + better.map(\.fact).sorted())
-        if !better.isEmpty, !settings.choice.accepts(code) {
-            return .wait(
-                """
-                \(flag) is waiting, because forcing would lose writes: \(Copies.text(own.name, own.copy)), but \
-                \(better.map(\.text).joined(separator: ", and ")). \(wayToBest(of: knownCopies)) To force \(own.name) all the same, \
-                and lose those writes, restart it with \(settings.choice.setting(code))
-                """)
-        }
         let silent = attendance.silent
+        // In a cluster that was recovered before, the flag may have come back with a rollback, beside a quorum that is only cut off.
+        let isRepeated = !silent.isEmpty && !record.lineage.ancestors.isEmpty
+        let facts = better.isEmpty ? ["silence after \(own.copy.end.index)"] : better.map(\.fact).sorted()
+        let code = RecoveryChoice.code("force", for: ["\(cluster) \(own.id)"] + facts)
+        if !better.isEmpty || isRepeated, !settings.choice.accepts(code) {
+            let loss = "would lose writes: \(Copies.text(own.name, own.copy)), but \(better.map(\.text).joined(separator: ", and "))"
+            let doubt = "may split a cluster that was recovered before: \(silent.joined(separator: ", ")) may be serving"
+            return .wait("\(flag) is waiting, because forcing \(better.isEmpty ? doubt : loss)", code: code)
+        }
         let listed = silent.count { name in !isAutomatic || settings.founders.contains { $0.name == name } }
         // Too few for a quorum may still have a better copy.
         var patience = attendance.present + listed >= attendance.quorum ? limits.silence : limits.unlistedSilence

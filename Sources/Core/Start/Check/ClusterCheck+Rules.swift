@@ -16,6 +16,12 @@ extension ClusterCheck {
         }
         if hasPassed, own.form == .intact { keepTime() }
         noteRivals()
+        if let destination { return .startOver(.follow(own.id, destination)) }
+        if let code = settings.followCode, isReplaced(by: code) {
+            // Without a time of its own, the hold lapses as soon as the code is gone.
+            let chosen = Hold(cause: .superseded, rival: code.cluster)
+            return impose(record.hold.flatMap { $0.forkMs > 0 ? $0 : nil } ?? successor(among: forks) ?? chosen)
+        }
         let leading = fellows.filter { isAutomatic ? $0.isAwakeAndLed : $0.isLed }
         let isConfirmed = !own.isSoleVoter && leading.contains { dispute(with: $0) == nil }
         let isWaiting = waitsForAnswers && !hasPassed
@@ -62,7 +68,8 @@ extension ClusterCheck {
     /// A listed member that this sole voter does not know, and that is loading data. It may be that of the grown cluster.
     var awaitedStranger: String? {
         guard own.isSoleVoter, now < beganAt + limits.silence else { return nil }
-        return roster.contacts.first { $0.role == .expected && $0.isBusy && own.configuration[name: $0.name] == nil }?.name
+        let busy = roster.contacts.filter { $0.role == .expected && $0.isBusy && own.configuration[name: $0.name] == nil }
+        return busy.first { $0.busyAnswer.flatMap { record.lineage.forkMs(from: $0.cluster) } == nil }?.name
     }
 
     private mutating func compareWithOwnCluster() -> StartVerdict? {
@@ -104,21 +111,22 @@ extension ClusterCheck {
         let cluster: ClusterID
         let forkMs: UInt64
         let hasWrites: Bool
-        /// It descends from this cluster, and answers at the address of one of its voters.
-        var hasTakenVoter = false
+        /// It descends from this cluster, and answers at the address of one of its members.
+        var hasTakenMember = false
     }
 
     var forks: [Fork] {
         var found: [Fork] = []
-        for rival in rivalsOfOwner where limits.sabotage != .successorIgnored {
+        for rival in witnesses where limits.sabotage != .successorIgnored {
             guard let lineage = rival.record?.lineage else { continue }
             // A stale name may lead anywhere. A cluster that has taken this one's place lists the address as its own.
             let isStray = isBystander(rival) && rival.hello.address != rival.endpoint.endpointAddress
             let isAtVoter = !isStray && own.voters.contains { $0.name == rival.name }
             guard let forkMs = lineage.forkMs(from: cluster) ?? (isAtVoter ? lineage.beganMs : nil) else { continue }
-            let hasTakenVoter = isAtVoter && rival.isExpected && lineage.forkMs(from: cluster) != nil
+            let isAtLearner = !isStray && own.configuration[name: rival.name] != nil && limits.sabotage != .learnerForkIgnored
+            let hasTakenMember = (isAtVoter || isAtLearner) && rival.isExpected && lineage.forkMs(from: cluster) != nil
             found.append(
-                Fork(cluster: rival.cluster, forkMs: forkMs, hasWrites: lineage.hasWrites(since: forkMs), hasTakenVoter: hasTakenVoter))
+                Fork(cluster: rival.cluster, forkMs: forkMs, hasWrites: lineage.hasWrites(since: forkMs), hasTakenMember: hasTakenMember))
         }
         for archived in relatives?.descendants ?? [] where limits.sabotage != .archivedSuccessorIgnored {
             guard let forkMs = archived.lineage.forkMs(from: cluster) else { continue }
@@ -131,16 +139,16 @@ extension ClusterCheck {
         }
         // A held member passes on what it has seen.
         for hold in fellows.compactMap(\.record?.hold) where hold.cause == .superseded {
-            found.append(Fork(cluster: hold.rival, forkMs: hold.forkMs, hasWrites: true, hasTakenVoter: true))
+            found.append(Fork(cluster: hold.rival, forkMs: hold.forkMs, hasWrites: true, hasTakenMember: true))
         }
         return found
     }
 
     /// A cluster that has given way to this one does not count. Without `--bootstrap auto`, no token tells a drill from a recovery, so it
-    /// takes one of this cluster's own voters. That one need not have written yet, because no rule would stop it later.
+    /// takes one of this cluster's own members. That one need not have written yet, because no rule would stop it later.
     func successor(among forks: [Fork]) -> Hold? {
         let found = forks.first { fork in
-            (isAutomatic ? fork.hasWrites : fork.hasTakenVoter && limits.sabotage != .forcedVoterIgnored)
+            (isAutomatic ? fork.hasWrites : fork.hasTakenMember && limits.sabotage != .forcedVoterIgnored)
                 && !hasOutlived(forkMs: fork.forkMs)
                 && !rivalsOfOwner.contains { $0.cluster == fork.cluster && $0.record?.hold?.rival == cluster }
         }

@@ -28,11 +28,18 @@ struct ClusterCheck: Sendable {
     var notes: [StartNote] = []
     /// Where the marker is that makes the member ignore its force flag.
     var forceMarker = ""
+    /// Its own repair may still succeed.
+    var isRepairing = false
+    var hasRebuildFailed = false
+    /// Where the member asks to be admitted, if the flags do not say.
+    var joinedAt: String?
 
     var roster = Roster()
     /// From the last listing that succeeded.
     private(set) var relatives: Relatives?
-    private var hasListed = false
+    /// When the last listing ended, and whether it succeeded.
+    private(set) var listedAt: Instant?
+    private(set) var isArchiveReadable = false
     /// `.never` while a listing is under way.
     var listAt: Instant
     private(set) var restoreObstacle: String?
@@ -41,6 +48,7 @@ struct ClusterCheck: Sendable {
     private var asksAllUntil = Instant.zero
     /// The members of its configuration that have greeted it.
     private(set) var callers: [String] = []
+    private(set) var askedAgainAt = Instant.zero
 
     /// Set when a member that has served hears of its removal.
     var rejoinAt: Instant?
@@ -64,7 +72,7 @@ struct ClusterCheck: Sendable {
         beganMs = wallMs
         self.isNew = isNew || stored.lineage.beganMs == 0
         self.owner = settings.mode == .auto ? owner : nil
-        storedWrite = log.map { $0.lastWrite?.index ?? $0.unreadThrough } ?? own.copy.end.index
+        storedWrite = log.map { $0.lastWrite?.index ?? $0.unreadThrough } ?? own.heldThrough
         activity = Activity(saved: stored, lastLedAt: now)
         listAt = settings.archive == nil ? .never : now
         // After `swiftwater restore`, the old cluster may run until the new one starts.
@@ -83,6 +91,10 @@ struct ClusterCheck: Sendable {
     /// The members of other clusters, and those among them that have this one's owner.
     var strangers: [PeerAnswer] { roster.answers.filter { $0.cluster != 0 && $0.cluster != cluster } }
     var rivalsOfOwner: [PeerAnswer] { strangers.filter { !isAutomatic || $0.hello.features.owner == owner } }
+    /// The same with those that are busy, and tell only their ancestry.
+    var witnesses: [PeerAnswer] {
+        rivalsOfOwner + roster.busyAnswers.filter { $0.cluster != cluster && (!isAutomatic || $0.hello.features.owner == owner) }
+    }
 
     /// A member of an unrelated cluster that answers in the place of another name. It shows only that an address has changed hands.
     func isBystander(_ stranger: PeerAnswer) -> Bool {
@@ -105,6 +117,7 @@ struct ClusterCheck: Sendable {
         features.record = record
         features.isWaking = !activity.isAwake
         features.copy = own.copy
+        features.sources = settings.archive == nil ? .directory : .archive
     }
 
     func hello(to peer: MemberID) -> Hello {
@@ -121,8 +134,10 @@ struct ClusterCheck: Sendable {
     /// lists go stale, and are used only to find a member that the data records or may have lost.
     private func places(isForcing: Bool) -> [Roster.Place] {
         let recorded = own.recorded.filter { $0.id != own.id }
+        let isUnplaced = own.configuration[own.id] == nil || settings.followCode.map(isReplaced) == true
+        let asksAllListed = isAutomatic || isForcing || own.form != .intact || isUnplaced
         var listed = settings.founders.filter { founder in
-            founder.name != own.name && (isAutomatic || isForcing || own.form != .intact || recorded.contains { $0.name == founder.name })
+            founder.name != own.name && (asksAllListed || recorded.contains { $0.name == founder.name })
         }
         if own.form == .damaged, limits.sabotage == .repairsAtOldAddresses { listed = [] }
         let replacesRecord = isAutomatic && own.form != .etcd
@@ -133,7 +148,10 @@ struct ClusterCheck: Sendable {
             let member = recorded.first { $0.name == founder.name }
             return (founder.name, founder.endpoints.map { member?.endpoint(at: $0) ?? $0 })
         }
-        return added + kept.map { ($0.name.isEmpty ? "\($0.id)" : $0.name, $0.endpoints) }
+        let known: [Roster.Place] = added + kept.map { ($0.name.isEmpty ? "\($0.id)" : $0.name, $0.endpoints) }
+        guard isUnplaced, let other = joinedAt ?? settings.join?.description else { return known }
+        let isKnown = known.contains { $0.endpoints.contains { $0.endpointAddress == other.endpointAddress } }
+        return known + (isKnown ? [] : [(other.endpointAddress, [other])])
     }
 
     mutating func ask(isForcing: Bool) -> [StartOrder] {
@@ -143,15 +161,25 @@ struct ClusterCheck: Sendable {
         let calls = roster.calls(now: now) { [own, isAutomatic] in
             asksAll || $0.role != .expected || (isAutomatic ? !own.reached.contains($0.name) : own.refused.contains($0.name))
         }
-        var orders = calls.map { StartOrder.greet($0, hello(to: 0)) }
+        var orders = calls.map { call in
+            var greeting = hello(to: 0)
+            greeting.features.takesBusyAnswer = true
+            return StartOrder.greet(call, greeting)
+        }
         if !own.isLeader { restoreObstacle = nil }
-        if now >= listAt, !hasListed || isWaking || isAutomatic && own.isLeader {
+        if now >= listAt, listedAt == nil || isWaking || isAutomatic && own.isLeader {
             listAt = .never
             let ancestors = isNew || !isWaking || !isAutomatic ? [] : record.lineage.unchangedAncestors
             let forecast = isAutomatic && own.isLeader && mayArchive ? RestoreRequest(owner: owner, choice: settings.choice) : nil
             orders.append(.list(ArchiveQuestion(cluster: cluster, owner: owner, ancestors: ancestors, forecast: forecast)))
         }
         return orders
+    }
+
+    /// Forgets all answers.
+    mutating func askAgain() {
+        roster = Roster()
+        askedAgainAt = now
     }
 
     /// Calls back a caller that counts this member as its own, but that this member does not know, or knows at another address.
@@ -171,7 +199,7 @@ struct ClusterCheck: Sendable {
 
     mutating func heard(_ outcome: Result<Hello, CallFailure>, to call: StartCall) {
         // Evidence matters most at first, and a failed call is cheap. A conversion waits for its peers' answers to change.
-        let hasFailed = (try? outcome.get()) == nil
+        let hasFailed = (try? outcome.get()) == nil || outcome.busyHello != nil
         let isUrgent = own.form == .etcd || hasFailed && !activity.isAwake && now < beganAt + limits.urgency
         guard let fellow = roster.heard(outcome, to: call, now: now, pause: isUrgent ? Roster.pause : .seconds(1)),
             fellow.belongs(to: cluster)
@@ -193,7 +221,8 @@ struct ClusterCheck: Sendable {
     mutating func listed(_ answer: ArchiveAnswer) {
         guard answer.cluster == cluster else { return }
         let pause = answer.relatives == nil && relatives == nil ? .zero : Interval(nanoseconds: (now - beganAt).nanoseconds / 4)
-        hasListed = true
+        listedAt = now
+        isArchiveReadable = answer.relatives != nil
         listAt = now + min(max(pause, .seconds(1)), limits.listingPause)
         relatives = answer.relatives ?? relatives
         if let text = answer.restoreObstacle, restoreObstacle == nil {
@@ -205,7 +234,7 @@ struct ClusterCheck: Sendable {
     /// Without `--bootstrap auto` no rule reads the archive, and a member that is plainly down is not waited for as long.
     var hasAskedEnough: Bool {
         if now >= beganAt + limits.firstAnswers { return true }
-        guard !isAutomatic else { return roster.haveAllAnswered && (hasListed || settings.archive == nil) }
+        guard !isAutomatic else { return roster.haveAllAnswered && (listedAt != nil || settings.archive == nil) }
         return roster.haveAllAnswered
             || now >= beganAt + limits.lateStarters && roster.haveAllCallsEnded
                 && !roster.contacts.contains { $0.failure?.cause == .starting }

@@ -11,6 +11,11 @@ struct Copies {
         let state: CopyState
         /// How far an earlier version has committed, whose last term may be unknown.
         var committed: Index = 0
+        var id: MemberID = 0
+        var sources: HelloFeatures.Sources?
+        var hold: Hold?
+        var isDamaged = false
+        var isEtcds = false
 
         var text: String { Copies.text(member ?? "the archive", state) }
     }
@@ -31,26 +36,39 @@ struct Copies {
 }
 
 extension ClusterCheck {
-    /// For a force. A member that has answered once still counts, since it may only be restarting.
-    var knownCopies: Copies { copies(at: roster.contacts) }
-    /// For advice, which must not depend on a member that has since been lost.
-    var reachableCopies: Copies { copies(at: roster.contacts.filter { $0.hello != nil || $0.failure?.cause == .starting }) }
+    /// For a force, which cannot use damaged data. A member that has answered once still counts, since it may only be restarting.
+    var knownCopies: Copies {
+        let members = copies(of: roster.contacts.compactMap { contact in contact.lastHello.map { PeerAnswer(contact, $0) } })
+        return Copies(all: members.filter { !$0.isDamaged } + (archivedCopy.map { [$0] } ?? []))
+    }
 
-    /// Damaged data does not count, because it cannot be forced.
-    private func copies(at contacts: [Roster.Contact]) -> Copies {
-        var members = own.form == .damaged ? [] : [Copies.Copy(member: own.name, state: own.copy)]
-        for contact in contacts {
-            guard let answer = contact.lastHello.map({ PeerAnswer(contact, $0) }), answer.belongs(to: cluster), answer.hello.from != own.id,
-                !members.contains(where: { $0.member == answer.hello.name })
-            else { continue }
-            let committed = answer.hello.features.copy == nil ? answer.hello.succession.through : 0
-            members.append(Copies.Copy(member: answer.hello.name, state: answer.copy, committed: committed))
-        }
-        members.sort { $0.member ?? "" < $1.member ?? "" }
-        guard let end = relatives?.ownEnd else { return Copies(all: members) }
+    /// For a remedy, which must not depend on a member that has since been lost.
+    var reachableCopies: [Copies.Copy] { copies(of: roster.answers + roster.busyAnswers.filter { $0.hello.features.copy != nil }) }
+
+    var archivedCopy: Copies.Copy? {
+        guard let end = relatives?.ownEnd else { return nil }
         var archived = CopyState(end: LogPosition(index: end.index, term: end.term))
         archived.revision = end.revision
         archived.writtenMs = end.wallMs
-        return Copies(all: members + [Copies.Copy(member: nil, state: archived)])
+        return Copies.Copy(member: nil, state: archived)
+    }
+
+    /// With this member's own.
+    private func copies(of answers: [PeerAnswer]) -> [Copies.Copy] {
+        var members = [Copies.Copy(hello(to: 0), own.copy)]
+        members[0].isDamaged = own.form == .damaged
+        for answer in answers where answer.belongs(to: cluster) && answer.hello.from != own.id {
+            if !members.contains(where: { $0.member == answer.hello.name }) { members.append(Copies.Copy(answer.hello, answer.copy)) }
+        }
+        return members.sorted { $0.member ?? "" < $1.member ?? "" }
+    }
+}
+
+extension Copies.Copy {
+    fileprivate init(_ hello: Hello, _ state: CopyState) {
+        let features = hello.features
+        self.init(
+            member: hello.name, state: state, committed: features.copy == nil ? hello.succession.through : 0, id: hello.from,
+            sources: features.sources, hold: features.record?.hold, isDamaged: features.busy != nil, isEtcds: hello.cluster == 0)
     }
 }

@@ -65,11 +65,11 @@ struct Conversion: Sendable {
     }
 
     /// Members of the old cluster may still run, so the cluster gets a new id.
-    func alone(in cluster: ClusterID) -> Step {
+    func alone(in cluster: ClusterID, jump: ConversionPlan.Jump?) -> Step {
         guard etcd[own] != nil else { return .refuse(notAMember, nil) }
         let origin = ConversionOrigin(end: etcd.copy.end, compared: [])
         let all = etcd.configuration(holders: [])
-        return convert(etcd.isAlone ? all : all.reduced(to: own), in: cluster, claims: claims(.converted(origin)))
+        return convert(etcd.isAlone ? all : all.reduced(to: own), in: cluster, claims: claims(.converted(origin)), jump: jump)
     }
 
     /// `newCluster` is the id to use if this member founds a restored cluster.
@@ -97,14 +97,9 @@ struct Conversion: Sendable {
         switch CopyChoice(own: etcd.copy).decide(claimants.compactMap { peer in peer.features.conversion.map { (peer.from, $0.state) } }) {
         case .waitForAnswers(let missing):
             let states = missing.compactMap { etcd[$0] }.map { describe($0, roster) { _ in "it has no copy of this cluster's etcd data" } }
-            let end = etcd.copy.end
-            let best = fellows.filter { $0.copy.end > etcd.copy.end }.max { $0.copy.end < $1.copy.end }
             return .wait(
-                """
-                waiting for \(states.joined(separator: " and ")) before converting etcd's data. To go on without a member, remove it under \
-                etcd first; or start the member with the highest last_term, then last_index (here \(end.term), \(end.index)) with \
-                --force-new-cluster, and add the others again. Of those that answer, that is \(best?.name ?? plainHello.name)
-                """)
+                "waiting for \(states.joined(separator: " and ")) before converting etcd's data. To go on without a member, remove it under "
+                    + "etcd first")
         case .waitForConversion: return .wait("waiting for the member with the most advanced copy of etcd's data to convert it")
         case .convert(let origin):
             if let older = claimants.first(where: { $0.featureLevel < .newest }) {
@@ -118,7 +113,7 @@ struct Conversion: Sendable {
         case .refuseNewer(let peer):
             let problem = """
                 etcd has run on \(etcd.path) since \(etcd[peer]?.name ?? "\(peer)") was converted, so joining it would lose writes. To use \
-                etcd's data, stop the converted members, and start this one with --force-new-cluster; to use theirs, replace this member
+                etcd's data, stop the converted members, and restart this one, which then offers a rebuild; to use theirs, replace this member
                 """
             return .refuse(.identity(problem), nil)
         case .refuseUnrestored: return .wait("the other members were restored from a snapshot, and this one was not: restore it too")
@@ -186,13 +181,16 @@ struct Conversion: Sendable {
         return convert(etcd.configuration(holders: etcd.copy.awaited), in: claim.cluster, claims: told)
     }
 
-    private func convert(_ configuration: Configuration, in cluster: ClusterID, beside peers: [Hello] = [], claims: HelloFeatures) -> Step {
+    private func convert(
+        _ configuration: Configuration, in cluster: ClusterID, beside peers: [Hello] = [], claims: HelloFeatures,
+        jump: ConversionPlan.Jump? = nil
+    ) -> Step {
         let encoded = configuration.encode()
         guard encoded.count <= Configuration.maxBytes, let checked = try? Configuration(decoding: encoded) else {
             return .refuse(.identity("etcd's list of members cannot be converted: correct its names and URLs with etcd first"), nil)
         }
         let identity = Identity(member: own, name: plainHello.name, cluster: cluster, configuration: checked.encode())
-        let plan = ConversionPlan(identity: identity, isShared: claims.restore != nil, peers: peers, claims: claims)
+        let plan = ConversionPlan(identity: identity, isShared: claims.restore != nil, peers: peers, claims: claims, jump: jump)
         return .work(.convert(plan, WorkReply { start, _ in start.finishConversion() }))
     }
 

@@ -6,6 +6,12 @@ public import Storage
 
 /// How etcd's files become this member's first snapshot.
 public struct ConversionPlan: Sendable {
+    /// A rebuild continues at an index and a revision that the old cluster cannot have reached.
+    struct Jump {
+        let base: Index
+        let nowMs: UInt64
+    }
+
     public let identity: Identity
     /// Every member converts its own copy. The snapshots must be identical, so they use neither the clock nor the member's quota.
     /// Otherwise the other members download the result.
@@ -14,6 +20,7 @@ public struct ConversionPlan: Sendable {
     public let peers: [Hello]
     /// What this member tells its peers from now on.
     public let claims: HelloFeatures
+    var jump: Jump?
 
     /// The position of the first snapshot. `term` is that of etcd's last vote.
     public func base(after end: LogPosition, term: Term) -> LogPosition {
@@ -25,6 +32,9 @@ public struct ConversionPlan: Sendable {
         _ keyspace: consuming Keyspace, term: Term, in directory: some DirectoryImage, limits: StorageLimits = StorageLimits(),
         progress: (Int) -> Void = { _ in }
     ) throws(RecoveryFailure) {
+        if let jump {
+            keyspace.beginAnew(at: jump.base, revision: RevisionClock.revision(after: keyspace.revision, at: 0, nowMs: jump.nowMs))
+        }
         // Members that were restored from different snapshots see each other as forks.
         let base = keyspace.appliedIndex
         var succession = Succession(after: base.previous)

@@ -10,7 +10,11 @@ extension Start {
         conversion = found
         let isForced = force == .always || force != nil && sabotage == .convertsUnasked
         if etcd.isAlone ? found.isRestored : isForced { return convertAlone() }
-        if found.isRestored { agenda = [.digestEtcd(WorkReply { $0.digested($1) })] } else { beginCheck(of: DataSummary(etcd, found.hello)) }
+        if found.isRestored {
+            agenda = [.digestEtcd(WorkReply { $0.digested($1) })]
+        } else {
+            beginCheck(of: DataSummary(etcd, found.hello))
+        }
     }
 
     private mutating func digested(_ claim: RestoreClaim) {
@@ -19,16 +23,17 @@ extension Start {
     }
 
     /// The record comes first. If the conversion is interrupted, it names a cluster that never began, and is ignored.
-    mutating func convertAlone() {
+    /// A rebuild brings its own record, and the base of its log.
+    mutating func convertAlone(as rebuilt: StartRecord? = nil, jumpingTo base: Index? = nil) {
         guard let conversion else { return }
         let etcd = conversion.etcd
-        let record = successor(of: check?.record ?? record(of: etcd.cluster), after: etcd.copy.end.index.next)
+        let record = rebuilt ?? successor(of: check?.record ?? record(of: etcd.cluster), after: etcd.copy.end.index.next)
         check = nil
-        carryOut(conversion.alone(in: record.cluster))
+        carryOut(conversion.alone(in: record.cluster, jump: base.map { ConversionPlan.Jump(base: $0, nowMs: wallMs) }))
         guard !etcd.isAlone, !agenda.isEmpty else { return }
         directory.record = record
         hasChosenCluster = true
-        hasForcedConversion = true
+        hasForcedConversion = rebuilt == nil
         agenda.insert(.save(record, .done), at: 0)
     }
 
@@ -40,7 +45,9 @@ extension Start {
 
     private mutating func carryOut(_ step: Conversion.Step) {
         switch step {
-        case .wait(let text): if let text, let began = check?.beganAt, now >= began + .seconds(1) { show(obstacle: text) }
+        case .wait(let text):
+            guard let text, let check, now >= check.beganAt + .seconds(1) else { return }
+            show(obstacle: text, conversion?.restore == nil ? check.remedies : [])
         case .work(let work): agenda = [work]
         case .refuse(let refusal, let note):
             if let note { report(note) }

@@ -96,6 +96,13 @@ extension ClusterSearch {
         }
     }
 
+    /// The codes are those of `Archive.automaticRestore`.
+    var remediesForEarlierData: [Remedy] {
+        guard case .blocking(let reason) = earlier, objections.isEmpty else { return [] }
+        let codes = Advice.codes(in: reason)
+        return [codes.isEmpty ? .clearEarlierData : .chooseTimeline(codes: codes)]
+    }
+
     fileprivate var obstacle: String? {
         let settled = peers.filter { $0.cluster != 0 }
         if let led = settled.first(where: { $0.features.auto == .led }) { return obstacle(toJoining: led) }

@@ -25,6 +25,7 @@ struct ClusterSearch: Sendable {
     let others: [Founder]
     let advertisement: Advertisement
     let settings: StartSettings
+    let destination: Destination?
     let beganAt: Instant
     var now: Instant
     var roster = Roster()
@@ -33,8 +34,9 @@ struct ClusterSearch: Sendable {
     var earlier: EarlierData?
     private var rule: any FoundingRule
 
-    init(_ identity: Identity, at place: StartPlace, _ settings: StartSettings, now: Instant) {
+    init(_ identity: Identity, at place: StartPlace, _ settings: StartSettings, destination: Destination?, now: Instant) {
         self.identity = identity
+        self.destination = destination
         self.settings = settings
         advertisement = place.advertisement
         beganAt = now
@@ -49,6 +51,7 @@ struct ClusterSearch: Sendable {
             case .auto: AutomaticFounding()
             }
         roster.expect(settings.join.map { [("", [$0.description])] } ?? others.map { ($0.name, $0.endpoints) })
+        if let destination, isFollowing { roster.mention(("", [destination.endpoint]), until: .never) }
     }
 
     var sabotage: Sabotage? { settings.limits.sabotage }
@@ -60,7 +63,9 @@ struct ClusterSearch: Sendable {
         var hello = Hello(
             cluster: 0, from: identity.member, to: peer, name: own.name, address: own.address, configuration: nil, version: settings.version
         )
-        rule.introduce(&hello, in: self)
+        hello.features.role = destination?.role
+        // With a pledge and no list of founders, no rule of any release counts it as a founder.
+        if isFollowing, sabotage != .followerFounds { hello.features.pledge = "" } else { rule.introduce(&hello, in: self) }
         return hello
     }
 
@@ -77,6 +82,7 @@ struct ClusterSearch: Sendable {
     }
 
     mutating func decide() -> Step {
+        if isFollowing, sabotage != .followerFounds || followed != nil { return followingStep }
         var rule = rule
         defer { self.rule = rule }
         return rule.decide(in: self)

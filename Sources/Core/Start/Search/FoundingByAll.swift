@@ -106,8 +106,14 @@ struct JoiningOne: FoundingRule {
             return .refuse(.usage("--join names this member's own address, \(contact.endpoint): name another member of the cluster"))
         }
         guard hello.cluster != 0 else { return .wait(for: [(contact, "cannot be joined yet: it belongs to no cluster")]) }
+        return search.joining(through: hello)
+    }
+}
+
+extension ClusterSearch {
+    func joining(through hello: Hello) -> Step {
         guard let bound = hello.configuration?.configuration[name: identity.name], bound.id != identity.member else {
-            return search.joining(hello.cluster, hello.configuration)
+            return joining(hello.cluster, hello.configuration)
         }
         return .refuse(
             .identity(

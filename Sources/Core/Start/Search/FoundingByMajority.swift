@@ -94,7 +94,7 @@ extension ClusterSearch {
         return hello.features.pledge == nil ? "was started with a different --bootstrap" : nil
     }
 
-    fileprivate func refusal(by cluster: Configuration) -> StartRefusal? {
+    func refusal(by cluster: Configuration) -> StartRefusal? {
         guard cluster[identity.member] == nil else { return nil }
         if let bound = cluster.members.first(where: { $0.sharesAddress(with: own) }) ?? cluster[name: own.name] {
             return .identity(

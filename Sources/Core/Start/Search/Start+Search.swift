@@ -9,7 +9,7 @@ extension Start {
     mutating func findCluster(for identity: Identity) {
         guard let place else { preconditionFailure("a member listens before it looks for its cluster") }
         guard var current = search else {
-            search = ClusterSearch(identity, at: place, settings, now: now)
+            search = ClusterSearch(identity, at: place, settings, destination: directory.destination, now: now)
             let others = settings.founders.map(\.name).filter { $0 != identity.name }
             if let other = settings.join { report(.info("asking \(other) which cluster it belongs to")) }
             if settings.join == nil, !others.isEmpty { report(.info("waiting to meet \(others.joined(separator: ", "))")) }
@@ -24,14 +24,25 @@ extension Start {
         let request = RestoreRequest(owner: sabotage == .restoresForeignTimeline ? nil : place.advertisement.owner, choice: settings.choice)
         switch current.decide() {
         case .wait(let complaint):
-            if let complaint { show(obstacle: complaint) }
+            let (cluster, remedies) = current.remedies
+            if case .follow? = remedies.first {
+                show(obstacle: "this member is empty, and cluster \(cluster) has no place for it", remedies, for: cluster)
+            } else if let complaint {
+                show(obstacle: complaint, remedies + current.remediesForEarlierData, for: cluster)
+            }
             orders += current.roster.calls(now: now).map { .greet($0, current.hello(to: 0)) }
         case .pledge(let pledged): agenda = [.rewrite(pledged, .recovered)]
         case .inspect: agenda = [.inspect(request, WorkReply { $0.inspected($1.archive, setAside: $1.setAside) })]
-        case .refuse(let refusal): verdict = .refuse(refusal)
+        case .refuse(let refusal):
+            let (cluster, remedies) = current.remedies
+            if !remedies.isEmpty { show(obstacle: nil, remedies, for: cluster) }
+            verdict = .refuse(refusal)
         case .found(let identity, let first):
             endSearch()
             settle(as: identity, first: first, among: current.roster.contacts.compactMap(\.lastHello))
+            guard let followed = current.followed else { return }
+            directory.destination = Destination(cluster: followed.cluster, endpoint: followed.endpoint, role: directory.destination?.role)
+            agenda.insert(.mark(directory.destination, .done), at: 0)
         case .restore(let identity):
             endSearch()
             report(.warning("every member is empty: restoring the cluster from \(settings.archive ?? "the archive")"))
@@ -73,8 +84,8 @@ extension Start {
             case .missing: .blocking("the archive \(url) does not exist. Mount it, or create the directory for a new cluster")
             case .data where !settings.restoresArchive:
                 .blocking(
-                    "every member is empty, but the archive \(url) holds data. Set \(settings.spelling(of: "archive-restore")) to restore "
-                        + "it, or name another archive to start without data")
+                    "every member is empty, but the archive \(url) holds data. To restore it, \(settings.archiveRestoreStep). To start "
+                        + "without data, name another archive")
             case .data(let error?), .unreadable(let error): .blocking("cannot use the archive \(url): \(error)")
             case .data(nil): .restorable
             }

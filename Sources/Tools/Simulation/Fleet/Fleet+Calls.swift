@@ -52,7 +52,9 @@ extension Fleet {
         if member.isRepairOrdered, hello.cluster == member.repair?.identity.cluster, let placed = hello.configuration {
             member.repair?.learn(placed)
         }
-        if let answer = member.hello(to: hello.from) { return .success(answer) }
+        if let answer = member.hello(to: hello.from) ?? (member.seemsOld ? nil : member.start?.answer(to: hello)) {
+            return .success(answer)
+        }
         return .failure(member.start.map { $0.refusal() }.map { CallFailure($0, isUndone: true, cause: $1) } ?? Self.unanswered)
     }
 

@@ -48,10 +48,7 @@ extension Fleet {
         case .startOver(let parting):
             note(member.number, turningPoint: true, parting.reason)
             end(member, resets: true)
-            switch parting {
-            case .hold(let record): member.volume.record = record.line
-            case .setAside: member.volume = Volume(hasDataSetAside: true)
-            }
+            member.volume.leave(parting)
             restart(member, after: .milliseconds(20))
         }
     }
@@ -81,6 +78,9 @@ extension Fleet {
                 if let obstacle = member.repair?.obstacle { note(member.number, obstacle) }
                 advanceRepair(of: member)
             }
+        }
+        if let isStuck = member.repair?.isStuck, exchange(&member.isRepairStuck, with: isStuck) != isStuck {
+            advanceStart(of: member, .repairing(isStuck: isStuck))
         }
         guard let result = member.repair?.result else { return }
         note(member.number, turningPoint: true, "ends its repair: \(result)")

@@ -21,12 +21,25 @@ extension Fleet {
                 damage, in: member.disk, storageLimits: limits, limits: plan.nodeLimits, now: member.clock.instant(at: now))
             note(member.number, turningPoint: true, "finds damage: \(damage.summary)")
             member.repair = repair
-            return reply(DataSummary(repair))
+            return reply(DataSummary(repair, readable: Salvage.end(of: member.disk)))
         case .markForce(let isSpent, let reply):
             member.volume.hasSpentForce = isSpent
             return reply(())
         case .save(let record, let reply):
             member.volume.record = record.line
+            return reply(())
+        case .mark(let destination, let reply):
+            member.volume.destination = destination?.line
+            return reply(())
+        case .draft(let rebuild, let reply):
+            let draft = SimulatedDisk()
+            draft.syncsUntilFailure = member.disk.syncsUntilFailure
+            member.loaded = nil
+            member.volume.rebuilt = draft
+            return reply(
+                rebuild.write(into: draft, from: member.disk, or: sharedArchive, nowMs: { member.clock.wallMs(at: now) }, limits: limits))
+        case .discardDraft(let reply):
+            member.volume.rebuilt = nil
             return reply(())
         case .load(let reply): return reply(member.reading { () throws(RecoveryFailure) in try load(member) })
         case .inspect(let request, let reply):

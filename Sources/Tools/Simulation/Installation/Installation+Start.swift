@@ -13,7 +13,7 @@ extension Installation {
     func carryOut(_ work: StartWork, on machine: Machine) {
         let odds: UInt64 =
             switch work {
-            case .rewrite, .settle, .force, .restore, .convert, .download: 5
+            case .rewrite, .settle, .force, .restore, .convert, .download, .draft, .mark: 5
             default: 50
             }
         let isDoomed = isStormy && oneIn(odds)
@@ -41,7 +41,7 @@ extension Installation {
             guard let before, machine.volume.record == record.line else { return }
             if kind == .mishandled { return checkForce(of: before, record, on: machine) }
             if isFinished { register.fork(to: record.cluster, through: min(machine.last.appliedIndex, before.lastIndex)) }
-        case .convert(let conversion, _) where conversion.identity.cluster != release.etcdCluster:
+        case .convert(let conversion, _) where conversion.identity.cluster != release.etcdCluster && machine.flagsAtStart.force != nil:
             report("force", machine, "forces itself out of an etcd cluster whose quorum answers")
         case .restore(_, let request, _) where isFinished:
             guard let chosen = try? release.archive.automaticRestore(for: request),
@@ -58,11 +58,13 @@ extension Installation {
     }
 
     func follow(_ verdict: StartVerdict, of machine: Machine) {
-        if kind == .mishandled { check(verdict, of: machine) }
+        if hasRelease { check(verdict, of: machine) }
+        if case .startOver(let parting) = verdict { witness(parting, on: machine) }
         switch verdict {
         case .wait, .hold: break
         case .run:
-            guard let process = machine.loaded, release.hasArchive, machine.flags.isAutomatic else { return }
+            installer.lastRemedies[machine.number] = nil
+            guard let process = machine.loaded, archives(machine) else { return }
             beginArchiving(on: machine, for: process.node.identity.cluster)
         case .refuse(let refusal):
             note(machine, "is refused: \(refusal)")
@@ -72,10 +74,15 @@ extension Installation {
                 report("membership", machine, "exits with a removed member's data, where it should join again")
             }
             installer.refused[machine.number] = "\(refusal)"
+            installer.lastRemedies[machine.number] = machine.start?.remedies
             end(machine, resets: true)
             restart(machine, after: .milliseconds(500))
+        case .fail(.lost) where hasRelease && machine.volume.wasDamaged:
+            note(machine, "exits, as nobody can repair it")
+            installer.lastRemedies[machine.number] = machine.start?.remedies
+            disable(machine)
         case .fail(let failure): report("recovery", machine, "cannot start: \(failure)")
-        case .startOver(.setAside(let id, _)) where kind != .mishandled && !roll.removed.contains(id):
+        case .startOver(.setAside(let id, _)) where !hasRelease && !roll.removed.contains(id):
             report("membership", machine, "gives up its data, but was not removed")
         case .startOver: break
         }

@@ -15,10 +15,15 @@ final class Installation: Fleet {
         case automatic
         /// The same with an archive, under an operator who makes mistakes: see `Installation+Episodes`.
         case mishandled
+        /// In any bootstrap mode, the quorum is lost again and again: see `Installation+Disasters`.
+        case recovered
     }
 
     let kind: Kind
-    var isAutomatic: Bool { kind != .installed }
+    var mode: BootstrapMode
+    var isAutomatic: Bool { mode == .auto }
+    /// It may have several clusters, and an operator who follows remedies.
+    var hasRelease: Bool { kind == .mishandled || kind == .recovered }
     private let seed: UInt64
     var dice: SplitMix64
 
@@ -26,6 +31,7 @@ final class Installation: Fleet {
     var installer = Installer()
     var release = Release()
     var pedigree = Pedigree()
+    var disasters = Disasters()
     private var healsAt = Instant.never
 
     var stormEnd: Instant { didSet { slowAnswersEnd = stormEnd.nanoseconds } }
@@ -36,15 +42,20 @@ final class Installation: Fleet {
         var plan = plan
         plan.syncsTake = nil
         self.kind = kind
+        mode = kind == .installed ? .majority : .auto
         seed = Stream.installation.seed(of: plan.seed ^ kind.rawValue << 62)
-        stormEnd = .zero + .seconds(kind == .mishandled ? 0 : 20)
+        stormEnd = .zero + .seconds(kind == .mishandled || kind == .recovered ? 0 : 20)
         dice = SplitMix64(seed: seed)
         super.init(plan, seed: seed, capacity: 40, sink: sink)
         slowAnswersEnd = stormEnd.nanoseconds
     }
 
     func run() {
-        if kind == .mishandled { installer.steps = firstEpisode() } else { startFounders() }
+        switch kind {
+        case .installed, .automatic: startFounders()
+        case .mishandled: installer.steps = firstEpisode()
+        case .recovered: installer.steps = preparation()
+        }
         tick()
         while violation == nil, !installer.isFinished, let event = queue.next() {
             now = event.at
@@ -67,11 +78,11 @@ final class Installation: Fleet {
     /// Its clock is less than half a second off.
     func addMachine(named name: String? = nil) -> Machine {
         let number = members.count + 1
-        let clock = VirtualClock(own: 0, wallOffset: 1_700_000_000_000 + Int64(dice.next(below: 400)))
+        let clock = VirtualClock(own: 0, wallOffset: 1_800_000_000_000 + Int64(dice.next(below: 400)))
         let name = name ?? "n\(number)"
         let machine = Machine(number: number, at: Founder(name, at: name), clock: clock, seed: seed)
         machine.isEnabled = false
-        machine.flags.mode = isAutomatic ? .auto : .majority
+        machine.flags.mode = mode
         members.append(machine)
         return machine
     }
@@ -84,7 +95,7 @@ final class Installation: Fleet {
             if oneIn(10) { cutPower(of: victim) } else if oneIn(10) { victim.process?.node.replica.demandSnapshot() }
         }
         if isAutomatic { members.forEach(reviewReturnPaths) }
-        if kind == .mishandled {
+        if hasRelease {
             tendRelease()
         } else if oneIn(3) {
             let write = Command.single(.set(key: Bytes(utf8: "k\(dice.next(below: 50))"), value: .data("v")))
@@ -100,31 +111,36 @@ final class Installation: Fleet {
         let flags = machine.flags
         settings.mode = flags.mode == .majority && flags.token == nil ? .existing : flags.mode
         settings.founders = (flags.others + [machine.listing]).map { settings.mode == .all ? Founder($0.named) : $0 }
+        if flags.join != nil { settings.founders = [] }
+        settings.join = flags.join
+        settings.isLearner = flags.isLearner
         settings.name = machine.name
         settings.force = flags.force
-        settings.choice.code = release.choice
-        if release.hasArchive, flags.isAutomatic {
+        settings.choice.code = flags.choice
+        if archives(machine) {
             settings.archive = "memory"
-            settings.restoresArchive = true
+            settings.restoresArchive = flags.isAutomatic
         }
         settings.limits.silence = .seconds(8)
         settings.limits.unlistedSilence = .seconds(4)
+        settings.limits.rebuildPatience = .seconds(4)
         settings.limits.rejoinPause = .seconds(3)
         settings.limits.savePause = .seconds(1)
         settings.limits.listingPause = .seconds(3)
         settings.limits.sabotage = plan.nodeLimits.sabotage
         settings.choice.sabotage = plan.nodeLimits.sabotage
-        if kind == .mishandled, isStormy { machine.resolvesAt = now + dice.next(below: 3_000_000_000) }
+        if hasRelease, isStormy { machine.resolvesAt = now + dice.next(below: 3_000_000_000) }
         return settings
     }
 
     override func adjust(_: inout ReplicaLimits, _ parameters: inout Parameters, _ limits: inout NodeLimits, for machine: Machine) {
-        if kind == .mishandled { parameters.nonce = 1 + dice.next(below: 1 << 40) }
+        if hasRelease { parameters.nonce = 1 + dice.next(below: 1 << 40) }
         limits.transferPatience = .seconds(1)
         limits.replacementGrace = .milliseconds(50)
         limits.dialPatience = .milliseconds(400)
     }
 
+    func archives(_ machine: Machine) -> Bool { release.hasArchive && (machine.flags.isAutomatic || kind == .recovered) }
     override var sharedArchive: Archive? { release.hasArchive ? release.archive : nil }
     override func attempt(_ work: StartWork, on machine: Machine) { carryOut(work, on: machine) }
     override func review(_ verdict: StartVerdict, of machine: Machine) { follow(verdict, of: machine) }

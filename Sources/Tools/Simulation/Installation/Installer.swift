@@ -28,6 +28,8 @@ struct Installer {
     var deadline = Instant.never
     /// By machine: why its last start was refused, when its node was built, and a volume that failed to mount and may return.
     var refused: [Int: String] = [:]
+    /// By machine: the remedies in the log of a process that has exited.
+    var lastRemedies: [Int: [Remedy]] = [:]
     var loadedAt: [Int: Instant] = [:]
     var lostVolumes: [Int: Volume] = [:]
     /// It is stopped just after it has answered a leader that is about to admit it.
@@ -49,6 +51,7 @@ extension Installation {
     func operate() {
         removeLateApplicants()
         if installer.steps.isEmpty, kind == .mishandled { installer.steps = nextEpisode() }
+        if installer.steps.isEmpty, kind == .recovered { installer.steps = nextDisaster() }
         if installer.steps.isEmpty, isAutomatic { installer.steps = isStormy ? nextMishap() : automaticFinale() }
         if installer.steps.isEmpty { installer.steps = isStormy ? nextErrand() : finale() }
         guard let step = installer.steps.first else { return }

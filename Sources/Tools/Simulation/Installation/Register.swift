@@ -44,7 +44,7 @@ extension Installation {
         hash.fold(now, machine.number, glance.lastIndex.rawValue)
         machine.volume.durableIndex = max(machine.volume.durableIndex, glance.durableIndex)
         machine.last.appliedIndex = glance.appliedIndex
-        guard kind != .mishandled else { return checkHistory(of: machine, process, applied.map { ($0.index, $0.digest) }) }
+        guard !hasRelease else { return checkHistory(of: machine, process, applied.map { ($0.index, $0.digest) }) }
         if let law = glance.brokenLaw { return report("invariant", "\(machine.name): \(law)") }
         guard identity.cluster != register.abandoned else { return }
         register.cluster = register.cluster ?? identity.cluster

@@ -61,6 +61,9 @@ final class Machine {
         var others: [Founder] = []
         var token: String?
         var force: StartSettings.Force?
+        /// It stays in the settings.
+        var choice: String?
+        var join: HostPort?
         var isLearner = false
 
         var isAutomatic: Bool { mode == .auto }
@@ -109,6 +112,7 @@ final class Machine {
     var loaded: Process?
     var repair: Repair?
     var isRepairOrdered = false
+    var isRepairStuck = false
     /// This start has examined damage, and whether its files were damaged again since.
     var hasExaminedDamage = false
     var isDamagedAgain = false
@@ -277,6 +281,7 @@ final class Machine {
         loaded = nil
         repair = nil
         isRepairOrdered = false
+        isRepairStuck = false
         hasExaminedDamage = false
         isDamagedAgain = false
         input = NodeInput()
@@ -297,6 +302,7 @@ final class Machine {
             hello.features.record = nil
             hello.features.isWaking = false
             hello.features.copy = nil
+            hello.features.sources = nil
         }
         return hello
     }

@@ -11,6 +11,10 @@ struct Volume {
     var modifiedMs: UInt64 = 0
     /// The line of the `StartRecord`.
     var record: String?
+    /// The line of the `Destination`.
+    var destination: String?
+    /// The files of a rebuilt cluster, until they replace these.
+    var rebuilt: SimulatedDisk?
     var hasSpentForce = false
     var hasDataSetAside = false
     /// A restore or conversion has begun to write, and is undone at the next start unless it finishes.
@@ -35,12 +39,25 @@ struct Volume {
         disk.lose(try disk.list().map(\.file))
     }
 
+    mutating func leave(_ parting: Parting) {
+        switch parting {
+        case .hold(let held): record = held.line
+        case .setAside: self = Volume(hasDataSetAside: true)
+        case .follow(_, let next): self = Volume(destination: next.line, hasDataSetAside: true)
+        case .rebuild(_, let new, let spendsForce):
+            guard let rebuilt else { preconditionFailure("a rebuild was committed without a draft") }
+            self = Volume(disk: rebuilt, record: new.line, hasSpentForce: spendsForce, hasDataSetAside: true, cluster: new.cluster)
+        }
+    }
+
     mutating func open() throws(RecoveryFailure) -> DirectoryFacts {
         if isDraft {
             disk = SimulatedDisk()
             isDraft = false
         }
+        rebuilt = nil
         var facts = DirectoryFacts()
+        facts.destination = destination.flatMap(Destination.init(line:))
         facts.identity = try Storage.identity(in: disk)
         facts.needsConversion = etcd != nil
         facts.record = record.flatMap(StartRecord.init(line:))

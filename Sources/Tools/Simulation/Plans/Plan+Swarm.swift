@@ -41,7 +41,7 @@ extension Plan {
             drawPreparation(&dice)
             // Within the length that the seed draws, so that a shorter storm has the same faults as far as it goes.
             if hasArchive, dice.oneIn(2) { drawWrongClocks(within: length, &dice) }
-        case .installation: installations = [dice.pick([.installed, .automatic, .mishandled, .mishandled])]
+        case .installation: installations = [dice.pick([.installed, .automatic, .mishandled, .mishandled, .recovered, .recovered])]
         case .ailment where dice.oneIn(8):
             self.storm = .seconds(8)
             addFlood()

@@ -95,7 +95,7 @@ extension Plan {
         if [.retentionByWallClock, .clockStepNotArchived].contains(sabotage) { drawWrongClocks(within: sabotage.storm, &archiveDice) }
         if sabotage == .slowLeaderOnTime { slowDownLeaders() }
         if sabotage.isOfInstallation {
-            installations = sabotage.isOfStart ? [.mishandled] : [.installed, .automatic]
+            installations = sabotage.isOfRecovery ? [.recovered] : sabotage.isOfStart ? [.mishandled] : [.installed, .automatic]
         }
         misdatesPods = sabotage == .futureTimeTrusted
         if sabotage == .equalPriorityLeads { allowForPriorities() }
@@ -186,7 +186,11 @@ extension Sabotage {
     fileprivate var isOfInstallation: Bool {
         [.minorityFounds, .pledgeIgnored, .foundsBesideCluster, .reservationKept, .learnerPromotesItself, .promotedBehind].contains(self)
             || [.newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive].contains(self)
-            || [.forcedVoterIgnored, .laterWritesIgnored].contains(self) || isOfStart
+            || [.forcedVoterIgnored, .laterWritesIgnored].contains(self) || isOfStart || isOfRecovery
+    }
+
+    fileprivate var isOfRecovery: Bool {
+        [.damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds].contains(self)
     }
 
     fileprivate var isOfStart: Bool {
@@ -194,7 +198,7 @@ extension Sabotage {
         case .usersAreNoData, .forceKeepsID, .forcesBesideQuorum, .forcesAgain, .copyRuns, .setAsideWithoutQuorum, .soleVoterAsksNobody,
             .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes, .restoresForeignTimeline, .rivalNotReported,
             .movesNotPublished, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored, .anyChoiceAccepted, .convertsUnasked,
-            .repairsAtOldAddresses, .futureTimeTrusted, .damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds:
+            .repairsAtOldAddresses, .futureTimeTrusted:
             true
         default: false
         }

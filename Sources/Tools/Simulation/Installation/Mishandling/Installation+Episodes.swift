@@ -12,7 +12,7 @@ extension Installation {
         release.slots = (1...5).map { _ in addMachine() }
         release.hasArchive = !oneIn(4) && !plan.misdatesPods
         for machine in release.slots { machine.flags.token = "production" }
-        if oneIn(2) { release.choice = oneIn(2) ? "force-of-last-year" : "restore-of-last-year" }
+        if oneIn(2) { set(oneIn(2) ? "force-of-last-year" : "restore-of-last-year", on: release.slots) }
         let count = oneIn(4) ? leaveEtcdData() : [1, 1, 3, 3, 3, 5][Int(dice.next(below: 6))]
         note(nil, "an operator installs a release of \(count), \(release.hasArchive ? "with" : "without") an archive")
         scale(to: count)
@@ -27,7 +27,7 @@ extension Installation {
         release.isHarmless = true
         release.remedies = 0
         callsHang = oneIn(3)
-        release.isChoiceFresh = false
+        release.codes = []
         let begin = Step.once("begin an episode") { [unowned self] in
             release.snapshots.append(release.pods.map { $0.volume.snapshot() })
             if oneIn(4) { stormEnd = time + .seconds(4) }
@@ -67,7 +67,7 @@ extension Installation {
         for pod in pods {
             disable(pod)
             change(pod)
-            pod.flags.others = release.pods.filter { $0 !== pod }.map(\.listing)
+            if kind == .mishandled { pod.flags.others = release.pods.filter { $0 !== pod }.map(\.listing) }
         }
         for pod in pods { enable(pod) }
     }
@@ -189,6 +189,7 @@ extension Installation {
         for clone in clones {
             clone.site = site
             clone.flags.token = token
+            clone.flags.choice = release.slots[0].flags.choice
             clone.peerSecret = isConnected ? 0 : clones[0].number
         }
         for (place, clone) in clones.enumerated() {

@@ -37,7 +37,7 @@ extension Installation {
         switch verdict {
         case .run: if let process = machine.loaded { checkRun(of: process, on: machine, history) }
         case .wait
-        where machine.loaded != nil && machine.flagsAtStart.force == nil
+        where machine.loaded != nil && machine.flagsAtStart.force == nil && machine.start?.isAskedToRebuild != true
             && time > (installer.loadedAt[machine.number] ?? time) + .milliseconds(2_100):
             report("liveness", "\(machine.name) waits over two seconds for the others or the archive")
         case .startOver(.setAside(let id, _)) where !history.removed.contains(id):

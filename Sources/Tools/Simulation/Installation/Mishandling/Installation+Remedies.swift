@@ -6,22 +6,23 @@ import Node
 import Replica
 import Start
 
-// The operator after an episode. It acts only on what the members print, and that must lead to one complete cluster.
+// The operator after an episode. It carries out only the remedies that the members offer, and that must lead to one complete cluster.
 extension Installation {
-    private var leaders: [Machine] { release.pods.filter(\.isLeader) }
+    var leaders: [Machine] { release.pods.filter(\.isLeader) }
 
-    private func votes(_ pod: Machine) -> Bool {
+    private func hasPlace(_ pod: Machine) -> Bool {
         guard let process = pod.process, process.node.replica.leader != nil, !process.node.replica.isWarmingUp else { return false }
-        return process.node.replica.configuration[process.node.identity.member]?.isVoter == true && process.node.isListed
+        let standing = process.node.replica.configuration[process.node.identity.member]?.standing
+        return (standing == .voter || standing == .learner && kind == .recovered) && process.node.isListed
     }
 
     private var isComplete: Bool {
         guard leaders.count == 1, let leader = leaders[0].process else { return false }
         let members = leader.node.replica.configuration.members
-        return members.count == release.count
+        return members.count == release.pods.count
             && release.pods.allSatisfy { pod in
-                votes(pod) && pod.process?.node.replica.leader == leader.node.identity.member
-                    && members.contains { $0.endpoint == pod.listing.endpoint }
+                hasPlace(pod) && pod.process?.node.replica.leader == leader.node.identity.member
+                    && members.contains { $0.address == pod.address }
                     && pod.process?.node.replica.configuration.members == members
                     && pod.last.appliedIndex >= leader.node.replica.configurationIndex && pod.process?.node.replica.hasLostEntries == false
                     // A pod that outlived a rollback follows the new leader until it has compared their logs.
@@ -42,30 +43,24 @@ extension Installation {
         return false
     }
 
-    /// The operator steps in when what the pods say has stayed the same for six calm seconds.
-    func convergence() -> Step {
-        var said = [String?]()
+    /// The operator steps in when what the pods offer has stayed the same for some calm seconds.
+    func convergence(until isDone: (() -> Bool)? = nil) -> Step {
+        var offered = [[Remedy]]()
         var since = time
+        let patience = kind == .mishandled ? .seconds(6) : dice.milliseconds(1_200...3_000)
         return Step("get one complete cluster") { [unowned self] in
             guard isCalm(since: time) else {
                 since = time
                 installer.deadline = time + .seconds(15)
                 return false
             }
-            if isComplete { return true }
-            if time > installer.deadline {
-                for pod in release.pods {
-                    note(
-                        pod,
-                        pod.start?.obstacle
-                            ?? "names no obstacle, with the members \(pod.process?.node.replica.configuration.summary ?? "unknown")")
-                }
-            }
-            retire(beyond: release.count)
-            let saying = release.pods.map { votes($0) ? "" : words(of: $0) }
-            if exchange(&said, with: saying) != saying { since = time }
-            guard time >= since + .seconds(6), !saying.contains(nil), pods(saying: "waits up to").isEmpty else { return false }
-            if release.isHarmless { report("liveness", "a harmless episode needs an operator: \(saying.compactMap(\.self))") }
+            if isDone?() ?? isComplete { return true }
+            if time > installer.deadline { for pod in release.pods { note(pod, words(of: pod)) } }
+            if kind == .mishandled { retire(beyond: release.count) }
+            if exchange(&offered, with: release.pods.map(remedies)) != offered { since = time }
+            let isUnderWay = release.pods.contains { $0.start?.isWaitingForSilence == true }
+            guard time >= since + patience, !isUnderWay, offered.contains(where: { !$0.isEmpty }) else { return false }
+            if release.isHarmless { report("liveness", "a harmless episode needs an operator: \(release.pods.map(words))") }
             if release.remedies < 10, followRemedy() {
                 since = time
                 installer.deadline = time + .seconds(25)
@@ -75,69 +70,95 @@ extension Installation {
         }
     }
 
-    /// A pod that keeps exiting has its reason in its log.
-    private func words(of pod: Machine) -> String? {
-        pod.volume.etcd == nil ? pod.start?.obstacle : installer.refused[pod.number] ?? pod.start?.obstacle
+    /// A pod that has exited has them in its log.
+    private func remedies(of pod: Machine) -> [Remedy] {
+        let current = pod.start?.remedies ?? []
+        return current.isEmpty ? installer.lastRemedies[pod.number] ?? [] : current
     }
 
-    private func pods(saying phrase: String) -> [Machine] {
-        release.pods.filter { words(of: $0)?.utf8.firstRange(of: phrase.utf8) != nil }
-    }
-
-    /// Sets one of the codes that a pod prints for this action.
-    private func choose(_ action: String, offeredBy pod: Machine) -> Bool {
-        let all = words(of: pod)?.split { !$0.isLetter && !$0.isNumber && $0 != "-" } ?? []
-        guard let code = all.filter({ $0.hasPrefix(action + "-") }).randomly(&dice) else { return false }
-        note(nil, "the operator chooses \(code)")
-        release.choice = String(code)
-        release.isChoiceFresh = true
-        return true
+    private func words(of pod: Machine) -> String {
+        pod.start?.obstacle ?? "names no obstacle, with the members \(pod.process?.node.replica.configuration.summary ?? "unknown")"
     }
 
     private func followRemedy() -> Bool {
+        if isAutomatic { checkRivals() }
+        var offers = release.pods.flatMap { pod in remedies(of: pod).map { (pod: pod, remedy: $0) } }
+        while !offers.isEmpty {
+            let offer = offers.remove(at: Int(dice.next(below: UInt64(offers.count))))
+            if carryOut(offer.remedy, offeredBy: offer.pod) { return true }
+        }
+        return false
+    }
+
+    /// False if there is nothing that the operator can do.
+    private func carryOut(_ remedy: Remedy, offeredBy pod: Machine) -> Bool {
+        switch remedy {
+        case .wait, .start(_, areListed: true): return false
+        case .start:
+            guard release.count < release.slots.count else { return false }
+            note(nil, "the operator raises replicaCount")
+            scale(to: release.slots.count)
+        case .rebuild(let rebuild):
+            guard let member = named([rebuild.member]).first else { return false }
+            if kind == .recovered { prepareRebuild(of: member) }
+            choose(rebuild.code, for: [member])
+        case .follow(let follow): return carryOut(follow, offeredBy: pod)
+        case .unset:
+            note(nil, "the operator removes the code")
+            set(nil, on: [pod])
+            restart([pod])
+        case .restore: return isAutomatic && empty(release.pods)
+        case .confirmForce(_, let code):
+            release.codes.append(code)
+            set(code, on: [pod])
+            restart([pod]) { $0.flags.force = .ifQuorumIsLost }
+            pod.flags.force = nil
+        case .chooseTimeline(let codes): choose(codes[Int(dice.next(below: UInt64(codes.count)))], for: release.pods)
+        case .clearEarlierData: return exchange(&pod.volume.hasDataSetAside, with: false) || keepOneTimeline()
+        }
+        return true
+    }
+
+    private func carryOut(_ follow: Remedy.Follow, offeredBy pod: Machine) -> Bool {
+        guard let leader = leaders.first(where: { $0.volume.cluster == follow.code.cluster }) else { return false }
+        let others = release.pods.filter { $0.volume.cluster != follow.code.cluster }
+        if pod.volume.cluster == follow.code.cluster, pod.start?.isHeld == true, !pedigree.isRolledBack(leader) {
+            report("false-hold", "\(pod.name) is told to give up its data, which is that of the working cluster")
+        }
+        // The operator may also decide for the older data, and throw the newer away.
+        if kind == .mishandled, pod.start?.isHeld == true, release.remedies == 0, oneIn(3) {
+            return empty(release.pods.filter { $0.start?.isHeld != true })
+        }
+        for name in follow.namesakes { submit(.changeMembers(.remove(name: name, isForced: false)), to: leader) }
+        let isForAll = follow.members.isEmpty || kind == .recovered && oneIn(2)
+        if isForAll, kind == .recovered { disturb() }
+        choose("\(follow.code)", for: isForAll ? others : named(follow.members))
+        return true
+    }
+
+    private func named(_ names: [String]) -> [Machine] { release.pods.filter { names.contains($0.name) } }
+
+    func set(_ code: String?, on pods: [Machine]) { for pod in release.sharesSettings ? release.slots : pods { pod.flags.choice = code } }
+
+    /// With shared settings, other pods may restart too.
+    private func choose(_ code: String, for pods: [Machine]) {
+        note(nil, "the operator restarts \(pods.map(\.name)) with \(code)")
+        if !release.codes.contains(code) { release.codes.append(code) }
+        set(code, on: pods)
+        let others = release.pods.filter { pod in pod.isUp && !pods.contains { $0 === pod } }
+        installer.lastRemedies = [:]
+        restart(pods + (release.sharesSettings && oneIn(2) ? others : []))
+    }
+
+    private func checkRivals() {
         for leader in leaders where leader.start?.rivals == nil {
             let rival = release.pods.first {
-                $0.volume.cluster ?? leader.volume.cluster != leader.volume.cluster && leader.flagsAtStart.others.contains($0.listing)
+                $0.isUp && $0.volume.cluster ?? leader.volume.cluster != leader.volume.cluster
+                    && leader.flagsAtStart.others.contains($0.listing)
             }
             if let rival { report("rivals", "\(leader.name) does not say that \(rival.name) belongs to another cluster") }
         }
-        if leaders.count > 1 { return chooseAmongRivals() }
-        if let pod = pods(saying: "all the same").first, release.remedies > 0 || oneIn(2), choose("force", offeredBy: pod) {
-            return force(pod)
-        }
-        let outsiders = pods(saying: "with an empty d")
-        if let leader = leaders.first, let history = pedigree[leader], !history.isRolledBack,
-            let pod = outsiders.first(where: { pedigree[$0] === history })
-        {
-            report("false-hold", "\(pod.name) is told to give up its data, which is that of the working cluster")
-        }
-        if let kept = pods(saying: "To keep this data instead").first, release.remedies == 0, oneIn(3) {
-            empty(release.pods.filter { $0 !== kept && pods(saying: "is held").map(\.number).contains($0.number) == false })
-            return force(kept)
-        }
-        if !outsiders.isEmpty { return empty(outsiders) }
-        if !pods(saying: "raise replicaCount").isEmpty, release.count < release.slots.count, oneIn(2) {
-            note(nil, "the operator raises replicaCount")
-            scale(to: release.slots.count)
-            return true
-        }
-        guard leaders.isEmpty else { return false }
-        if let best = release.pods.first(where: { !pods(saying: "restart \($0.name) with --force-new-cluster-on").isEmpty }) {
-            empty(release.pods.filter { $0.start?.isRepairing == true })
-            return force(best)
-        }
-        if let pod = pods(saying: "cannot use the archive").first {
-            guard choose("restore", offeredBy: pod) else { return keepOneTimeline() }
-            restart(release.pods)
-            return true
-        }
-        let keepers = pods(saying: "may hold the last copy")
-        for pod in keepers { pod.volume.hasDataSetAside = false }
-        return !keepers.isEmpty
-    }
-
-    private func chooseAmongRivals() -> Bool {
-        let sides = leaders.map { leader in release.pods.filter { votes($0) && $0.volume.cluster == leader.volume.cluster } }
+        let sides = leaders.map { leader in release.pods.filter { hasPlace($0) && $0.volume.cluster == leader.volume.cluster } }
         for (leader, own) in zip(leaders, sides) {
             guard let listed = leader.process?.node.replica.configuration.members.map(\.endpoint),
                 pedigree[leader]?.writtenAt ?? .zero > leader.startTime
@@ -147,23 +168,11 @@ extension Installation {
                 report("rivals", "a smaller cluster serves at the addresses of the members of \(leader.name)'s")
             }
         }
-        return empty(sides.randomly(&dice) ?? [])
     }
 
-    @discardableResult
     private func empty(_ pods: [Machine]) -> Bool {
         note(nil, "the operator empties \(pods.map(\.name))")
         restart(pods) { $0.volume = Volume() }
-        return true
-    }
-
-    private func force(_ pod: Machine) -> Bool {
-        note(nil, "the operator forces \(pod.name)")
-        restart([pod]) { $0.flags.force = nil }
-        later(.milliseconds(200)) { [self] in
-            restart([pod]) { $0.flags.force = .ifQuorumIsLost }
-            pod.flags.force = nil
-        }
         return true
     }
 

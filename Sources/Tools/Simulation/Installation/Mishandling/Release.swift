@@ -11,7 +11,9 @@ struct Release {
     /// Those beyond `count` are stopped, and keep their volumes.
     var slots: [Machine] = []
     var count = 0
-    var pods: [Machine] { Array(slots.prefix(count)) }
+    var pods: [Machine] { slots.prefix(count).filter { !away.contains($0.number) } }
+    /// The machines that stay switched off, whatever the members print.
+    var away: [Int] = []
     /// Copies of the pods' volumes from before each episode.
     var snapshots: [[Volume]] = []
 
@@ -22,9 +24,11 @@ struct Release {
     /// By machine.
     var archivers: [Int: (archiver: Archiver, times: AppliedTimes)] = [:]
     let etcdCluster: ClusterID = 0xe7cd
-    /// The last code that the operator has set, which stays in the settings. It is fresh until the episode ends.
-    var choice: String?
-    var isChoiceFresh = false
+    /// A code goes into the settings of all machines, or only of those that the remedy names.
+    var sharesSettings = true
+    /// The codes that the operator has set in the present episode.
+    var codes: [String] = []
+    var isChoiceFresh: Bool { !codes.isEmpty }
     var hasWriters = true
 
     var episodesLeft = 4
@@ -41,17 +45,21 @@ extension Installation {
         if !isStormy || oneIn(20) { release.store.callsUntilOutage = isStormy && !release.isArchiveAway ? 0 : nil }
         for machine in members {
             advanceArchiver(of: machine)
-            if machine.isLeader, machine.flags.isAutomatic, release.hasWriters, oneIn(5) { write(to: machine, isUser: oneIn(5)) }
+            if machine.isLeader, machine.flags.isAutomatic || kind == .recovered, release.hasWriters, oneIn(5) {
+                write(to: machine, isUser: oneIn(5))
+            }
         }
     }
 
     func write(to machine: Machine, isUser: Bool) {
-        let name = Bytes(utf8: "k\(dice.next(below: 50))")
+        let name = Bytes(utf8: kind == .recovered ? "k\(now)-\(machine.number)" : "k\(dice.next(below: 50))")
         let value = Bytes(utf8: "\(now)")
         pedigree[machine]?.wasAskedToWrite = true
         let put = Command.single(.set(key: name, value: .data(value)))
         submit(isUser ? .change(.user(value, .add(hash: name))) : .write(put.encode(), version: Command.version), to: machine) { [self] in
-            if case .success = $0.result.applied() { pedigree.noteWrite(on: machine, at: time) }
+            guard case .success(let outcome) = $0.result.applied() else { return }
+            pedigree.noteWrite(on: machine, at: time)
+            if kind == .recovered, !isUser { checkWrite(of: name, at: outcome.revision, on: machine) }
         }
     }
 

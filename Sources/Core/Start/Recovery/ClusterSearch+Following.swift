@@ -1,0 +1,46 @@
+import Base
+import Consensus
+import Node
+
+// An empty member with a follow code or a `Destination` joins that cluster or a descendant, and never founds one.
+extension ClusterSearch {
+    private var code: FollowCode? { settings.mode == .auto ? nil : settings.followCode }
+    var isFollowing: Bool { settings.mode != .auto && (code != nil || destination != nil) }
+
+    /// The member of the right cluster that knows its newest configuration.
+    var followed: PeerAnswer? {
+        guard isFollowing else { return nil }
+        let wanted = [code?.cluster, destination?.cluster].compactMap(\.self)
+        let found = roster.answers.filter { answer in
+            let isGivenUp = answer.isHeld || code?.replaces(answer.cluster) == true && answer.cluster != destination?.cluster
+            return wanted.contains(where: answer.continues) && !isGivenUp && !answer.configuration.members.isEmpty
+        }
+        return found.max { $0.configurationIndex < $1.configurationIndex }
+    }
+
+    var followingStep: Step {
+        guard let hello = followed?.hello, let members = hello.configuration?.configuration else {
+            let cluster = destination?.cluster ?? code?.cluster ?? 0
+            let addresses = roster.contacts.map(\.endpoint.endpointAddress).joined(separator: ", ")
+            let isPatient = now < beganAt + settings.limits.leaderless
+            return .wait(isPatient ? nil : "this member is empty, and follows cluster \(cluster), which does not answer at \(addresses)")
+        }
+        // Installers know these words.
+        if settings.mode != .all, members[name: own.name] != nil, let refusal = refusal(by: members) { return .refuse(refusal) }
+        return joining(through: hello)
+    }
+
+    /// With the cluster that they concern.
+    var remedies: (cluster: ClusterID, all: [Remedy]) {
+        if isFollowing {
+            guard followed == nil else { return (0, []) }
+            if let destination { return (destination.cluster, [.restore(archived: nil)]) }
+            return code.map { ($0.cluster, [.unset($0)]) } ?? (0, [])
+        }
+        let recovered = roster.answers.first {
+            $0.isLed && $0.record?.lineage.ancestors.isEmpty == false && $0.configuration[name: own.name] == nil
+        }
+        guard settings.mode != .auto, let recovered, let parent = recovered.record?.lineage.ancestors.first?.cluster else { return (0, []) }
+        return (recovered.cluster, [.follow(Remedy.Follow(code: FollowCode(recovered.cluster, replacing: parent), members: [own.name]))])
+    }
+}

@@ -1,0 +1,89 @@
+import Archive
+import Base
+import Consensus
+
+// No remedy may contain a phrase of `Logger+Verdicts`, on which installers erase the volume, or advise deleting data.
+extension [Remedy] {
+    func advice(for cluster: ClusterID, _ settings: StartSettings) -> Advice? {
+        let text = indices.compactMap { self[$0].text(after: $0 == 0 ? nil : self[$0 - 1], settings) }.joined(separator: " ")
+        return text.isEmpty ? nil : Advice(for: cluster, text)
+    }
+}
+
+extension Remedy {
+    fileprivate func text(after previous: Remedy?, _ settings: StartSettings) -> String? {
+        switch self {
+        case .wait(let pause): return pause.text
+        case .start(let names, let areListed):
+            let listing = settings.choice.deployment == .chart ? " First raise replicaCount." : " First add them to the list of members."
+            return "Start \(names.joined(separator: ", ")) with the same data, which loses nothing.\(areListed ? "" : listing)"
+        case .rebuild(let rebuild):
+            let condition =
+                switch previous {
+                case .start: "If that data is lost for good, stop any of those members that still run, and then"
+                case .rebuild: "To go on without the archive,"
+                default: "To go on with this cluster's data,"
+                }
+            return rebuild.text(if: condition, settings)
+        case .follow(let follow): return follow.text(settings)
+        case .unset(let code):
+            let setting = settings.choice.deployment == .chart ? "recoveryChoice" : "the recovery choice"
+            return "Start the members of cluster \(code.cluster), which \(code) names. If that cluster is gone for good, unset \(setting), "
+                + "and restart this member."
+        case .restore(let archived): return Self.restoreText(archived, settings)
+        case .confirmForce(let member, let code):
+            return "To force \(member) all the same, \(settings.choice.step(setting: code, on: [member]))."
+        // The obstacle says it, because it names the timelines and folders.
+        case .chooseTimeline, .clearEarlierData: return nil
+        }
+    }
+
+    private static func restoreText(_ archived: ClusterID?, _ settings: StartSettings) -> String {
+        let purpose = archived.map { "To keep the writes of cluster \($0), restore the archive" } ?? "Otherwise restore a backup"
+        guard settings.mode == .auto, settings.archive != nil else { return "\(purpose) (docs/operate/backup.md)." }
+        let setting = settings.restoresArchive ? "" : "\(settings.archiveRestoreStep), and "
+        let emptying =
+            settings.choice.deployment == .chart
+            ? "take snapshots of the claims, and then delete all claims and pods" : "restart every member with its data moved aside"
+        return "\(archived == nil ? "Otherwise restore the archive" : purpose): \(setting)\(emptying)."
+    }
+}
+
+extension Remedy.Pause {
+    fileprivate var text: String {
+        switch self {
+        case .busy(let names):
+            "Wait for \(names.joined(separator: ", ")). A repair that is stuck under an earlier version needs an upgrade."
+        case .certificates(let names):
+            "Correct the certificates or the trusted authorities, here or on \(names.joined(separator: ", "))."
+        case .addresses: "Check DNS and the members' addresses."
+        case .successor(let cluster, let names):
+            "Recover cluster \(cluster) first: see the status of \(names.joined(separator: ", ")). To keep this data instead, stop those."
+        case .archiveReader(let name): "See the status of \(name), which can read the archive."
+        }
+    }
+}
+
+extension Remedy.Rebuild {
+    fileprivate func text(if condition: String, _ settings: StartSettings) -> String {
+        let source = timeline != nil ? "the archive" : isDamaged ? "what \(member) can read of its damaged directory" : "\(member)'s"
+        let upgrade = needsUpgrade ? " upgrade \(member) to this version, and" : ""
+        let losses = ["later writes"] + givenUp.map { "all writes of cluster \($0)" }
+        return """
+            \(condition)\(upgrade) \(settings.choice.step(setting: code, on: [member])). That begins a new cluster from \
+            \(passesOverArchive ? "the best copy outside the archive, which cannot be used and may have more" : "the best copy"). That is \
+            \(source): \(Copies.text("it", copy)). It loses \(losses.joined(separator: ", and ")). History, sessions and tokens end, and \
+            leases restart. No file is erased.
+            """
+    }
+}
+
+extension Remedy.Follow {
+    fileprivate func text(_ settings: StartSettings) -> String {
+        let removals = namesakes.map { "run 'swiftwater remove-server \($0)' on that cluster, and " }.joined()
+        let step = settings.choice.step(setting: "\(code)", on: members.isEmpty ? ["the other members"] : members)
+        let loss = losesWrites ? ", with any writes that the other cluster lacks" : ""
+        return "To join cluster \(code.cluster), \(removals)\(step). Any data is set aside in removed-ID\(loss)."
+            + (admission.map { " Then an administrator must run 'swiftwater add-server \($0)', and likewise for each member." } ?? "")
+    }
+}

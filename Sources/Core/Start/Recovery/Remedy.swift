@@ -1,0 +1,71 @@
+public import Archive
+public import Base
+public import Consensus
+
+/// What an operator can do for a member that does not serve. A member offers several in order, the harmless one first. The manual's
+/// steps are their words, and the simulator's operator carries out nothing else.
+public enum Remedy: Sendable, Equatable {
+    case wait(Pause)
+    /// Start these voters with their data. Under `--bootstrap auto`, some may also be missing from the list of members.
+    case start([String], areListed: Bool)
+    case rebuild(Rebuild)
+    case follow(Follow)
+    /// This code is set, and its cluster does not answer: start that cluster, or remove the code.
+    case unset(FollowCode)
+    /// Move the data aside, and restore a backup, or else the archive of this cluster.
+    case restore(archived: ClusterID?)
+    /// The questions of `--force-new-cluster-on` and `--archive-restore`.
+    case confirmForce(member: String, code: String)
+    case chooseTimeline(codes: [String])
+    /// Earlier data keeps the empty members from founding a cluster: restore it, or move it away.
+    case clearEarlierData
+
+    /// Why no code is offered yet.
+    public enum Pause: Sendable, Equatable {
+        /// These members are loading or repairing their data.
+        case busy([String])
+        /// TLS fails with these members, so they are running.
+        case certificates([String])
+        /// Other members answer at the addresses of some voters, which may be running.
+        case addresses
+        /// These members belong to a cluster that has continued this one, and has no leader.
+        case successor(ClusterID, [String])
+        /// This member can read the archive, so it knows the best copy.
+        case archiveReader(String)
+    }
+
+    /// One member begins a new cluster with the best copy.
+    public struct Rebuild: Sendable, Equatable {
+        public let member: String
+        public let code: String
+        /// Nil: the member's own directory.
+        public let timeline: Timeline?
+        public let copy: CopyState
+        let isDamaged: Bool
+        let needsUpgrade: Bool
+        /// The clusters that have continued this one, and have taken writes.
+        let givenUp: [ClusterID]
+        /// The archive may have more, but cannot be used.
+        let passesOverArchive: Bool
+    }
+
+    /// Members set their data aside, and join another cluster.
+    public struct Follow: Sendable, Equatable {
+        public let code: FollowCode
+        /// Empty if the offering member does not know which of them still exist.
+        public let members: [String]
+        /// The members whose names that cluster has given to other data. An administrator must remove those first.
+        public var namesakes: [String] = []
+        /// The arguments of `add-server`, if the cluster admits this member only on an administrator's word.
+        var admission: String?
+        /// They have writes that the other cluster lacks.
+        var losesWrites = false
+    }
+}
+
+extension Remedy.Rebuild {
+    /// The start of every rebuild code for this state of a member's data. A member thus knows at once that a code is stale, or another's.
+    static func prefix(for member: MemberID, of cluster: ClusterID, endingAt end: LogPosition) -> String {
+        String(RecoveryChoice.code("rebuild", for: ["\(cluster) \(member) \(end.term) \(end.index)"]).dropLast(4))
+    }
+}

@@ -1,0 +1,186 @@
+import Archive
+import Base
+import Consensus
+import Keyspace
+import LogFormat
+import Node
+import Replica
+import Start
+import Storage
+
+// A cluster in any bootstrap mode loses its quorum three times. `Installation+Remedies` recovers it, and `Installation+Recoveries` checks
+// the result. Codes stay in the settings.
+extension Installation {
+    func preparation() -> [Step] {
+        mode = dice.pick([.all, .majority, .existing, .auto])
+        let founders = (0..<dice.pick([1, 2, 3, 3, 3, 4, 5])).map { _ in addMachine() }
+        for founder in founders {
+            founder.flags.others = founders.filter { $0 !== founder }.map(\.listing)
+            founder.flags.token = mode == .all ? nil : "production"
+            if mode == .existing { founder.flags.mode = .majority }
+        }
+        release.slots = founders
+        if mode == .all, founders.count < 5, oneIn(2) {
+            let standby = addMachine()
+            standby.flags.join = founders[0].listing.hostPort
+            standby.flags.isLearner = true
+            release.slots.append(standby)
+        }
+        release.count = release.slots.count
+        release.hasArchive = oneIn(2)
+        release.sharesSettings = isAutomatic || oneIn(2)
+        release.episodesLeft = 3
+        note(nil, "an operator installs \(release.count) members in mode \(mode), \(release.hasArchive ? "with" : "without") an archive")
+        release.slots.forEach(enable)
+        let settle = Step.once("switch to the mode of a cluster that exists") { [unowned self] in
+            for founder in founders where mode == .existing { founder.flags.token = nil }
+        }
+        return [convergence(), settle] + (founders.count > 2 && oneIn(2) ? changingRoles(of: founders) : [])
+    }
+
+    private func changingRoles(of founders: [Machine]) -> [Step] {
+        let changes = [MemberChange.setVoting(false, name: founders[1].name), .setPriority(3, name: dice.pick(founders).name)]
+        return changes.map { change in
+            Step("change a member's role") { [unowned self] in
+                guard let leader = leaders.first, let current = leader.process?.node.replica.configuration else { return false }
+                if (try? current.after(change)) == current { return true }
+                submit(.changeMembers(change), to: leader)
+                return false
+            }
+        } + [convergence()]
+    }
+
+    func nextDisaster() -> [Step] {
+        guard release.episodesLeft > 0 else { return [.once("finish") { [unowned self] in installer.isFinished = true }] }
+        release.episodesLeft -= 1
+        release.codes = []
+        release.remedies = 0
+        release.hasWriters = true
+        callsHang = oneIn(3)
+        let laggards = release.pods.filter { _ in oneIn(3) }
+        return (release.hasArchive && oneIn(3) ? drill() : []) + [
+            pause(5 + dice.next(below: 20)),
+            .once("stop \(laggards.map(\.name))") { [unowned self] in
+                if oneIn(2) { for pod in release.pods { pod.process?.node.replica.demandSnapshot() } }
+                laggards.forEach(disable)
+            },
+            pause(dice.next(below: 30)),
+            .once("strike") { [unowned self] in installer.steps += strike() },
+        ]
+    }
+
+    /// Returns the way back to one complete cluster.
+    private func strike() -> [Step] {
+        let members = release.pods.compactMap { $0.process?.node.replica.configuration }.first?.members ?? []
+        var voters = release.pods.filter { pod in members.contains { $0.name == pod.name && $0.isVoter } }
+        let quorum = voters.count / 2 + 1
+        var lost: [Machine] = []
+        while voters.count >= quorum { lost.append(voters.remove(at: Int(dice.next(below: UInt64(voters.count))))) }
+        lost += voters.filter { _ in oneIn(4) }
+        // One of the lost is only damaged. It may be repaired, and the others may return in time, so then none of them loses its disk.
+        let isDoubtful = oneIn(3) || lost.count == release.pods.count
+        let damaged = isDoubtful ? lost.popLast() : nil
+        let survivors = release.pods.filter { pod in !lost.contains { $0 === pod } }
+        note(nil, "a disaster takes \(lost.map(\.name))")
+        release.isHarmless = false
+        disasters.begin()
+        for pod in lost {
+            cutPower(of: pod)
+            disable(pod)
+            if !isDoubtful, oneIn(2) { pod.volume = Volume() }
+        }
+        for pod in survivors where pod === damaged || isDoubtful && oneIn(5) { damageLog(of: pod) }
+        survivors.forEach(enable)
+        if isAutomatic { lost.filter { $0.volume.cluster == nil }.forEach(enable) }
+        disasters.early = isDoubtful && oneIn(4) ? lost : []
+        let stragglers = exchange(
+            &release.away, with: release.away + lost.map(\.number).filter { !members.isEmpty && !self.members[$0 - 1].isEnabled })
+        return [pause(15), convergence { [unowned self] in hasSteadyLeader }] + homecoming(of: lost, after: stragglers)
+    }
+
+    /// The members that have missed the previous recovery come last. Some of the lost may miss this one.
+    private func homecoming(of lost: [Machine], after stragglers: [Int]) -> [Step] {
+        func bringBack(_ numbers: [Int]) -> [Step] {
+            let step = Step.once("bring back the machines \(numbers)") { [unowned self] in
+                release.away.removeAll(where: numbers.contains)
+                // Without a code, or with the remedy that the rebuilt member offers.
+                let isInvited = leaders.first?.start?.remedies.isEmpty == false && oneIn(2)
+                for number in numbers where !isInvited || !disasters.hasRebuilt { enable(members[number - 1]) }
+            }
+            return [step, convergence()]
+        }
+        let plan = Step.once("see who returns") { [unowned self] in
+            let mayMiss = disasters.hasRebuilt && release.episodesLeft > 0 && stragglers.isEmpty
+            let returning = lost.filter { $0.isEnabled || !mayMiss || !oneIn(4) }.map(\.number)
+            installer.steps += bringBack(returning) + (stragglers.isEmpty ? [] : bringBack(stragglers))
+            installer.steps += [pause(10), .once("check the recovery") { [unowned self] in checkRecovery() }]
+            // The codes do no harm.
+            let restart = Step.once("restart all") { [unowned self] in
+                release.isHarmless = true
+                self.restart(release.pods)
+            }
+            if oneIn(2) { installer.steps += [restart, convergence()] }
+        }
+        return [pause(dice.next(below: 20)), plan]
+    }
+
+    /// A leader has been in touch with a quorum for a while.
+    private var hasSteadyLeader: Bool {
+        leaders.contains { leader in pedigree[leader].map { time < $0.writtenAt + .milliseconds(300) } ?? false }
+    }
+
+    /// The operator stops the lost members, as the remedy says. They may return all the same, at any moment of the rebuild.
+    func prepareRebuild(of member: Machine) {
+        noteBestCopy(beside: member)
+        guard !disasters.early.isEmpty else { return disturb() }
+        later(dice.milliseconds(0...8_000)) { [self, early = exchange(&disasters.early, with: [])] in
+            note(nil, "\(early.map(\.name)) return")
+            disasters.isDisturbed = true
+            release.away.removeAll { number in early.contains { $0.number == number } }
+            early.forEach(enable)
+        }
+    }
+
+    /// Power cuts, partitions and outages of the archive, while the members carry out a remedy.
+    func disturb() { if oneIn(2) { stormEnd = time + dice.milliseconds(1_000...7_000) } }
+
+    /// Never the first frame, so that something can be read.
+    private func damageLog(of pod: Machine) {
+        disable(pod)
+        var frames: [InspectedFrame] = []
+        _ = Storage.inspect(pod.disk) { if !$0.entries.isEmpty { frames.append($0) } }
+        guard let frame = Array(frames.dropFirst().suffix(12)).randomly(&dice) else { return }
+        note(pod, "has its entry \(frame.header.firstIndex) damaged")
+        pod.disk.damage(.segment(frame.header.segment)) { $0[frame.offset + Format.frameHeaderBytes + 2] ^= 1 }
+        pod.volume.wasDamaged = true
+    }
+
+    /// Somebody restores the archive elsewhere, with production's settings, and writes to the copy.
+    private func drill() -> [Step] {
+        let drill = addMachine(named: "n1")
+        drill.site = ".drill\(release.episodesLeft)"
+        drill.peerSecret = drill.number
+        drill.flags = Machine.Flags(mode: .all)
+        let begin = Step.once("begin a drill") { [unowned self] in
+            guard let cluster = leaders.first?.volume.cluster,
+                let plan = try? release.archive.plan(.latest, TimelineChoice(named: "\(cluster)"))
+            else { return }
+            do { try restore(plan, on: drill) } catch { return report("restore", "a drill fails: \(error)") }
+            enable(drill)
+        }
+        return [pause(15), begin, pause(25), .once("end the drill") { [unowned self] in discardVolume(of: drill) }, convergence()]
+    }
+
+    private func restore(_ restorePlan: RestorePlan, on drill: Machine) throws {
+        var keyspace = Keyspace()
+        let found = try release.archive.restore(restorePlan, into: &keyspace) { _, _ in }
+        let nowMs = drill.clock.wallMs(at: now)
+        let base = RestoredCluster.base(behind: found.point.index, nowMs: nowMs)
+        keyspace.beginAnew(at: base, revision: RevisionClock.revision(after: found.point.revision, at: keyspace.logTimeMs, nowMs: nowMs))
+        let alone = Configuration(members: [.init(id: drill.id, name: drill.name, address: drill.address)])
+        let cluster = found.parentage.child(salt: UInt32(dice.next() >> 32))
+        let identity = Identity(member: drill.id, name: drill.name, cluster: cluster, configuration: alone.encode())
+        try RestoredCluster.fill(drill.disk, as: identity, with: keyspace, limits: plan.storageLimits)
+        drill.volume.record = StartRecord(cluster: cluster, lineage: found.lineage.child(of: found.timeline.cluster, after: base)).line
+    }
+}

@@ -1,0 +1,98 @@
+import Archive
+import Base
+import Consensus
+import Keyspace
+import LogFormat
+import Node
+import Replica
+import Start
+
+/// What the checkers know of an `Installation`'s disasters.
+struct Disasters {
+    /// The keys of all acknowledged writes, and their revisions.
+    var acknowledged: [Bytes] = []
+    var revisions: Set<UInt64> = []
+    /// The acknowledged keys that some copy within reach had when the operator chose to rebuild.
+    var owed: [Bytes] = []
+    /// The clusters that a rebuild has replaced.
+    var replaced: [ClusterID] = []
+    /// By machine: what it was when it set its data aside.
+    var roles: [Int: Configuration.Member] = [:]
+    var hasRebuilt = false
+    /// These lost machines return during the rebuild, which counts as a further fault.
+    var early: [Machine] = []
+    var isDisturbed = false
+
+    mutating func begin() {
+        owed = []
+        roles = [:]
+        hasRebuilt = false
+        isDisturbed = false
+    }
+}
+
+// What must hold after each disaster.
+extension Installation {
+    func checkWrite(of key: Bytes, at revision: UInt64, on machine: Machine) {
+        guard machine.peerSecret == 0, let cluster = machine.process?.node.identity.cluster else { return }
+        if disasters.replaced.contains(cluster) { report("one-cluster", machine, "takes a write, although its cluster was rebuilt") }
+        if !disasters.revisions.insert(revision).inserted { report("revisions", machine, "issues revision \(revision) a second time") }
+        disasters.acknowledged.append(key)
+    }
+
+    /// Reads the disks themselves, and not what their members tell.
+    func noteBestCopy(beside member: Machine) {
+        let fellows = release.pods.filter { $0.isUp && $0.volume.cluster == member.volume.cluster }
+        var found = Set(fellows.flatMap(keys))
+        if release.hasArchive, let cluster = member.volume.cluster {
+            var keyspace = Keyspace()
+            let plan = try? release.archive.plan(.latest, TimelineChoice(named: "\(cluster)"))
+            if let plan, (try? release.archive.restore(plan, into: &keyspace, progress: { _, _ in })) != nil {
+                found.formUnion(keys(in: keyspace))
+            }
+        }
+        disasters.owed = disasters.acknowledged.filter(found.contains)
+    }
+
+    private func keys(on machine: Machine) -> [Bytes] {
+        guard let salvage = Salvage(machine.disk) else { return [] }
+        return keys(in: salvage.keyspace)
+    }
+
+    private func keys(in keyspace: borrowing Keyspace) -> [Bytes] {
+        var found: [Bytes] = []
+        _ = keyspace.allEntries(in: .prefix("k")) {
+            found.append($0.key)
+            return true
+        }
+        return found
+    }
+
+    func witness(_ parting: Parting, on machine: Machine) {
+        switch parting {
+        case .rebuild(_, let record, _):
+            guard let old = pedigree[machine] else { return }
+            pedigree.history(of: record.cluster, on: machine, at: time).parent = old
+            disasters.replaced.append(old.cluster)
+            disasters.hasRebuilt = true
+        case .follow(let id, _): disasters.roles[machine.number] = (machine.loaded ?? machine.process)?.node.replica.configuration[id]
+        case .setAside, .hold: break
+        }
+    }
+
+    /// Once the cluster is complete again.
+    func checkRecovery() {
+        if release.codes.count > 2, !disasters.isDisturbed { report("codes", "one disaster has taken the codes \(release.codes)") }
+        for pod in release.pods {
+            let found = Set(keys(on: pod))
+            let missing = disasters.owed.count { !found.contains($0) }
+            if missing > 0 { return report("best-copy", pod, "lacks \(missing) acknowledged writes that a copy within reach had") }
+            guard let before = disasters.roles[pod.number], let after = pod.process?.node.replica.configuration[name: pod.name] else {
+                continue
+            }
+            if after.priority != before.priority || (after.standing == .learner) != (before.standing == .learner) {
+                report("membership", pod, "has followed the rebuilt cluster in another role")
+            }
+        }
+    }
+}
