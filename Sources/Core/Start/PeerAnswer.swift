@@ -38,11 +38,13 @@ struct PeerAnswer: Sendable {
         return CopyState(end: LogPosition(index: hello.succession.through, term: hello.succession.starts.last?.term ?? 0))
     }
 
-    /// Whether it belongs to that cluster, or to a descendant.
-    func continues(_ other: ClusterID) -> Bool { cluster == other || record?.lineage.forkMs(from: other) != nil }
-
     /// A member that has yet to convert etcd's files belongs to their cluster.
     func belongs(to own: ClusterID) -> Bool { cluster == own || cluster == 0 && hello.features.conversion?.cluster == own }
+}
+
+extension Hello {
+    /// Whether the member belongs to that cluster, or to a descendant.
+    func continues(_ other: ClusterID) -> Bool { cluster == other || features.record?.lineage.forkMs(from: other) != nil }
 }
 
 extension [PeerAnswer] {

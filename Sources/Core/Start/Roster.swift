@@ -24,6 +24,8 @@ struct Roster: Sendable {
         fileprivate(set) var lastHello: Hello?
         /// What it has told in place of refusing the latest call, which counts as failed all the same.
         fileprivate var busyHello: Hello?
+        /// The last copy that it has told of, busy or not.
+        fileprivate(set) var lastCopy: (end: LogPosition, at: Instant)?
         fileprivate(set) var answeredAt = Instant.zero
         fileprivate var failures = 0
         /// `.never` while it is being asked.
@@ -95,6 +97,7 @@ struct Roster: Sendable {
     @discardableResult
     mutating func heard(_ outcome: Result<Hello, CallFailure>, to call: StartCall, now: Instant, pause: Interval = pause) -> PeerAnswer? {
         guard let place = all.firstIndex(where: { $0.name == call.name && $0.endpoints.contains(call.endpoint) }) else { return nil }
+        if let copy = try? outcome.get().features.copy { all[place].lastCopy = (copy.end, now) }
         all[place].busyHello = outcome.busyHello
         let outcome = all[place].busyHello?.features.busy.map { .failure($0.failure) } ?? outcome
         all[place].outcome = outcome

@@ -25,10 +25,10 @@ public struct RecoveryChoice: Sendable {
         code == offered || sabotage == .anyChoiceAccepted && code?.first == offered.first
     }
 
-    /// Continues a sentence with the step that gives the answer. Without names, it is for every member.
+    /// Continues a sentence with the step that gives the answer. Without names, it is for all members that do not serve.
     public func step(setting code: String, on names: [String] = []) -> String {
-        let members = names.isEmpty ? "every member" : names.joined(separator: ", ")
-        let pods = names.isEmpty ? "every pod" : "pod\(names.count == 1 ? "" : "s") \(members)"
+        let members = names.isEmpty ? "each missing or waiting member" : names.joined(separator: ", ")
+        let pods = names.isEmpty ? "each pod that is not ready" : "pod\(names.count == 1 ? "" : "s") \(members)"
         return switch deployment {
         case .flags: "restart \(members) with --recovery-choice \(code)"
         case .variables: "restart \(members) with SWIFTWATER_RECOVERY_CHOICE=\(code) in the environment"

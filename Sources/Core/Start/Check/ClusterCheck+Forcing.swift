@@ -37,7 +37,7 @@ extension ClusterCheck {
         // Too few for a quorum may still have a better copy.
         var patience = attendance.present + listed >= attendance.quorum ? limits.silence : limits.unlistedSilence
         // A member that returns greets this one at once, but its answer may take seconds. A quorum elects a leader sooner than that.
-        if silent.contains(where: callers.contains) { patience = patience + limits.unlistedSilence }
+        if callers.contains(where: { silent.contains($0.name) }) { patience = patience + limits.unlistedSilence }
         if !silent.isEmpty, now < beganAt + patience {
             return .wait(
                 """

@@ -77,6 +77,7 @@ extension ClusterCheck {
                 return "\(voter.name) refuses TLS (\(refusal.reason))"
             }
             if contacts.contains(where: { $0.hello != nil }) { return "\(voter.name) has another data directory" }
+            if uncallable.contains(voter.name) { return "\(voter.name) runs, but cannot be called" }
             let isListed = !isAutomatic || settings.founders.contains { $0.name == voter.name }
             return "\(voter.name) \(isListed ? "cannot be reached" : "is not in the list of members")"
         }

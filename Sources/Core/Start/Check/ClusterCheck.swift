@@ -46,9 +46,8 @@ struct ClusterCheck: Sendable {
     var activity: Activity
     /// Until then it asks every member, because one has restarted. Rolled-back ones may elect a second leader for the present term.
     private var asksAllUntil = Instant.zero
-    /// The members of its configuration that have greeted it.
-    private(set) var callers: [String] = []
-    private(set) var askedAgainAt = Instant.zero
+    /// The members of its configuration that have greeted it, and when each last did.
+    private(set) var callers: [(name: String, at: Instant)] = []
 
     /// Set when a member that has served hears of its removal.
     var rejoinAt: Instant?
@@ -128,6 +127,13 @@ struct ClusterCheck: Sendable {
         return hello
     }
 
+    /// Its cluster was rebuilt or restored, and has never had as many members as its flags name.
+    var awaitsFollowers: Bool {
+        guard hasPassed, !isAutomatic, !record.lineage.ancestors.isEmpty else { return false }
+        let count = own.configuration.members.count
+        return count <= settings.peers(of: own.name).count && (count == 1 || own.configuration.removed.isEmpty)
+    }
+
     // MARK: Asking
 
     /// Under `--bootstrap auto` the list comes first, because the original of a copied cluster may run at the recorded addresses. Other
@@ -135,7 +141,7 @@ struct ClusterCheck: Sendable {
     private func places(isForcing: Bool) -> [Roster.Place] {
         let recorded = own.recorded.filter { $0.id != own.id }
         let isUnplaced = own.configuration[own.id] == nil || settings.followCode.map(isReplaced) == true
-        let asksAllListed = isAutomatic || isForcing || own.form != .intact || isUnplaced
+        let asksAllListed = isAutomatic || isForcing || own.form != .intact || isUnplaced || awaitsFollowers
         var listed = settings.founders.filter { founder in
             founder.name != own.name && (asksAllListed || recorded.contains { $0.name == founder.name })
         }
@@ -149,7 +155,7 @@ struct ClusterCheck: Sendable {
             return (founder.name, founder.endpoints.map { member?.endpoint(at: $0) ?? $0 })
         }
         let known: [Roster.Place] = added + kept.map { ($0.name.isEmpty ? "\($0.id)" : $0.name, $0.endpoints) }
-        guard isUnplaced, let other = joinedAt ?? settings.join?.description else { return known }
+        guard isUnplaced || awaitsFollowers, let other = joinedAt ?? settings.join?.description else { return known }
         let isKnown = known.contains { $0.endpoints.contains { $0.endpointAddress == other.endpointAddress } }
         return known + (isKnown ? [] : [(other.endpointAddress, [other])])
     }
@@ -158,8 +164,10 @@ struct ClusterCheck: Sendable {
         roster.expect(places(isForcing: isForcing))
         let isWaking = !activity.isAwake
         let asksAll = isForcing || (isAutomatic ? isWaking || !own.isSettled || now < asksAllUntil : !own.isLed)
-        let calls = roster.calls(now: now) { [own, isAutomatic] in
-            asksAll || $0.role != .expected || (isAutomatic ? !own.reached.contains($0.name) : own.refused.contains($0.name))
+        let calls = roster.calls(now: now) { [own, isAutomatic] contact in
+            if asksAll || contact.role != .expected { return true }
+            guard !isAutomatic else { return !own.reached.contains(contact.name) }
+            return own.refused.contains(contact.name) || own.configuration[name: contact.name] == nil
         }
         var orders = calls.map { call in
             var greeting = hello(to: 0)
@@ -176,17 +184,11 @@ struct ClusterCheck: Sendable {
         return orders
     }
 
-    /// Forgets all answers.
-    mutating func askAgain() {
-        roster = Roster()
-        askedAgainAt = now
-    }
-
     /// Calls back a caller that counts this member as its own, but that this member does not know, or knows at another address.
     mutating func greeted(by caller: Hello) {
         let isFellow = caller.cluster == cluster && caller.from != own.id
         if isFellow, caller.features.isWaking { asksAllUntil = now + Self.callersKept }
-        if let name = own.configuration[caller.from]?.name, !hasPassed, !callers.contains(name) { callers.append(name) }
+        if let name = own.configuration[caller.from]?.name { callers = callers.filter { $0.name != name } + [(name, now)] }
         guard caller.cluster != 0, owner == nil || caller.features.owner == owner, let known = caller.configuration?.configuration,
             Configuration.isName(caller.name), HostPort(caller.address) != nil, !caller.sharesAddress(with: own.hello)
         else { return }

@@ -201,7 +201,7 @@ struct Conversion: Sendable {
         return claims
     }
 
-    private var notAMember: StartRefusal {
+    var notAMember: StartRefusal {
         .identity("the etcd member in \(settings.directory) is not in its cluster's member list. Add it again, with an empty directory")
     }
 

@@ -51,6 +51,7 @@ extension Start {
         case .work(let work): agenda = [work]
         case .refuse(let refusal, let note):
             if let note { report(note) }
+            if refusal == conversion?.notAMember { show(obstacle: nil, [.clearEarlierData]) }
             verdict = .refuse(refusal)
         }
     }

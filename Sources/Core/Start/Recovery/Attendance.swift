@@ -19,7 +19,8 @@ extension ClusterCheck {
     var attendance: Attendance {
         let counted = fellows.filter { !$0.isRemoved && (dispute(with: $0) == nil || $0.isLed) }
         let newer = counted.filter { $0.configurationIndex > own.hello.configuration?.index ?? 0 }
-        let configuration = newer.max { $0.configurationIndex < $1.configurationIndex }?.configuration ?? own.configuration
+        let newest = newer.max { $0.configurationIndex < $1.configurationIndex }
+        let configuration = newest?.configuration ?? own.configuration
         var found = Attendance(quorum: configuration.quorum)
         for voter in configuration.members.sorted(by: { $0.name < $1.name }) where voter.isVoter {
             let isRepairing = roster.contacts.contains { $0.name == voter.name && $0.failure?.cause == .repairing }
@@ -42,7 +43,8 @@ extension ClusterCheck {
         }
         // A member that knows of committed entries votes only for a log that has them.
         let longest = voters.map(\.state.end.index).max() ?? 0
-        found.canElect = voters.count { $0.state.committed <= longest } >= found.quorum
+        let isKnownToVoter = longest >= newest?.configurationIndex ?? own.hello.configuration?.index ?? 0
+        found.canElect = isKnownToVoter && voters.count { $0.state.committed <= longest } >= found.quorum
         return found
     }
 }

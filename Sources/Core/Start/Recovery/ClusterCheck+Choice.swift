@@ -25,13 +25,11 @@ extension ClusterCheck {
         if case .busy(let names) = pause { return .wait("the rebuild waits for \(names.joined(separator: ", ")) to read its data") }
         let offer = pause == nil ? rebuilds.first { $0.code == settings.choice.code } : nil
         let awaited = attendance.silent + (settings.archive != nil && !isArchiveReadable ? ["the archive"] : [])
-        // A member that returns greets this one at once, but its answer may take seconds.
-        let grace = attendance.silent.contains(where: callers.contains) ? limits.unlistedSilence : .zero
-        if now < max(beganAt + limits.rebuildPatience, askedAgainAt) + grace, !awaited.isEmpty || offer == nil {
+        if now < beganAt + limits.rebuildPatience, !awaited.isEmpty || offer == nil {
             let text = "the rebuild waits up to \(limits.rebuildPatience.milliseconds / 1_000) s for \(awaited.joined(separator: ", "))"
             return .wait(awaited.isEmpty ? nil : "\(text). To prevent it, start a quorum, or stop this member")
         }
-        return offer.map(RebuildOutlook.proceed) ?? .cancel(because: "the copies within reach have changed since the code was offered")
+        return offer.map(RebuildOutlook.proceed) ?? .cancel(because: "the members or copies within reach have changed since the code was offered")
     }
 
     /// The first configuration of the cluster that this member rebuilds.
@@ -56,7 +54,7 @@ extension ClusterCheck {
             witness = fellows.first { $0.isLed && record.hold?.cause == .diverged && joining($0).code == code }
         } else {
             witness = rivalsOfOwner.first {
-                $0.isLed && $0.continues(code.cluster) && (code.replaces(cluster) || isLeftBehind(by: $0, code))
+                $0.isLed && $0.hello.continues(code.cluster) && (code.replaces(cluster) || isLeftBehind(by: $0, code))
             }
         }
         guard let witness, !joining(witness).namesakes.contains(own.name) else { return nil }

@@ -7,7 +7,7 @@ import Node
 extension ClusterCheck {
     var remedies: [Remedy] {
         guard !own.isLed else { return remediesWhileServing }
-        guard record.hold != nil || now >= activity.lastLedAt + limits.leaderless else { return [] }
+        guard record.hold != nil && hasAskedEnough || now >= activity.lastLedAt + limits.leaderless else { return [] }
         if let leader = ledSuccessor ?? (record.hold == nil ? nil : ledRival) { return [.follow(joining(leader))] }
         if let code = settings.followCode, isReplaced(by: code) { return [.unset(code)] }
         let attendance = attendance
@@ -36,7 +36,13 @@ extension ClusterCheck {
     private var isInformed: Bool {
         let askedFrom = activity.lastLedAt == beganAt ? beganAt : activity.lastLedAt + limits.leaderless
         let knowsArchive = settings.archive == nil || listedAt.map { $0 >= askedFrom } ?? false
-        return roster.haveExpectedCallsEnded && (knowsArchive || now >= activity.lastLedAt + limits.rebuildPatience)
+        // The member with the best copy is silent while it restarts with its code. Nobody must offer a second one meanwhile.
+        let best = reachableCopies.map(\.state.end).max() ?? .start
+        let missesBest = roster.contacts.contains { contact in
+            guard contact.failure != nil, !contact.isBusy, let last = contact.lastCopy else { return false }
+            return last.end >= best && last.at >= askedFrom && now < last.at + limits.rebuildPatience
+        }
+        return roster.haveExpectedCallsEnded && !missesBest && (knowsArchive || now >= activity.lastLedAt + limits.rebuildPatience)
     }
 
     // MARK: Rebuilding
@@ -50,9 +56,16 @@ extension ClusterCheck {
         }
         let refusing = unanswered.filter { $0.failure?.isOfTLS == true }
         if let first = successors.first { return .successor(first.cluster, successors.filter { $0.cluster == first.cluster }.map(\.name)) }
-        if !misdirections.isEmpty { return .addresses }
         if !refusing.isEmpty { return .certificates(refusing.map(\.name)) }
+        if !misdirections.isEmpty || !uncallable.isEmpty { return .addresses }
         return busy.isEmpty && !isRepairing ? nil : .busy((isRepairing ? [own.name] : []) + busy.map(\.name))
+    }
+
+    /// The members that have just greeted this one, and so are running, but do not answer its calls.
+    var uncallable: [String] {
+        callers.filter { caller in
+            now < caller.at + limits.leaderless && roster.contacts.allSatisfy { $0.name != caller.name || $0.hello == nil && !$0.isBusy }
+        }.map(\.name)
     }
 
     /// The best first. If that is from the archive, the second does without it.
@@ -138,8 +151,7 @@ extension ClusterCheck {
     private var remediesWhileServing: [Remedy] {
         let rivals = rivalsOfOwner.filter { !isBystander($0) }
         guard let rival = ledRival ?? rivals.first else {
-            let awaitsOthers = !isAutomatic && own.configuration.members.count == 1 && !settings.peers(of: own.name).isEmpty
-            guard awaitsOthers, let parent = record.lineage.ancestors.first?.cluster else { return [] }
+            guard awaitsFollowers, let parent = record.lineage.ancestors.first?.cluster else { return [] }
             return [.follow(following(cluster, own.configuration, replacing: parent, by: []))]
         }
         let members = rivals.filter { $0.cluster == rival.cluster }.map(\.hello)

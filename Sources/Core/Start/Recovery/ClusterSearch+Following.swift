@@ -7,13 +7,20 @@ extension ClusterSearch {
     private var code: FollowCode? { settings.mode == .auto ? nil : settings.followCode }
     var isFollowing: Bool { settings.mode != .auto && (code != nil || destination != nil) }
 
+    private var wanted: [ClusterID] { [code?.cluster, destination?.cluster].compactMap(\.self) }
+
+    /// The flags may not name the member that has rebuilt the cluster, such as a standby.
+    mutating func callBackIfFollowed(_ caller: Hello) {
+        guard isFollowing, wanted.contains(where: caller.continues), HostPort(caller.address) != nil else { return }
+        roster.mention((caller.name, [caller.endpoint(at: caller.address)]), until: now + settings.limits.urgency)
+    }
+
     /// The member of the right cluster that knows its newest configuration.
     var followed: PeerAnswer? {
         guard isFollowing else { return nil }
-        let wanted = [code?.cluster, destination?.cluster].compactMap(\.self)
         let found = roster.answers.filter { answer in
             let isGivenUp = answer.isHeld || code?.replaces(answer.cluster) == true && answer.cluster != destination?.cluster
-            return wanted.contains(where: answer.continues) && !isGivenUp && !answer.configuration.members.isEmpty
+            return wanted.contains(where: answer.hello.continues) && !isGivenUp && !answer.configuration.members.isEmpty
         }
         return found.max { $0.configurationIndex < $1.configurationIndex }
     }

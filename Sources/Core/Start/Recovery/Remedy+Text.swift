@@ -28,8 +28,8 @@ extension Remedy {
         case .follow(let follow): return follow.text(settings)
         case .unset(let code):
             let setting = settings.choice.deployment == .chart ? "recoveryChoice" : "the recovery choice"
-            return "Start the members of cluster \(code.cluster), which \(code) names. If that cluster is gone for good, unset \(setting), "
-                + "and restart this member."
+            return "Start the members of cluster \(code.cluster), which \(code) names, or list them if they run at other addresses. If "
+                + "that cluster is gone for good, unset \(setting), and restart this member."
         case .restore(let archived): return Self.restoreText(archived, settings)
         case .confirmForce(let member, let code):
             return "To force \(member) all the same, \(settings.choice.step(setting: code, on: [member]))."
@@ -56,7 +56,7 @@ extension Remedy.Pause {
             "Wait for \(names.joined(separator: ", ")). A repair that is stuck under an earlier version needs an upgrade."
         case .certificates(let names):
             "Correct the certificates or the trusted authorities, here or on \(names.joined(separator: ", "))."
-        case .addresses: "Check DNS and the members' addresses."
+        case .addresses: "Check DNS, the members' addresses and the network."
         case .successor(let cluster, let names):
             "Recover cluster \(cluster) first: see the status of \(names.joined(separator: ", ")). To keep this data instead, stop those."
         case .archiveReader(let name): "See the status of \(name), which can read the archive."
@@ -81,7 +81,7 @@ extension Remedy.Rebuild {
 extension Remedy.Follow {
     fileprivate func text(_ settings: StartSettings) -> String {
         let removals = namesakes.map { "run 'swiftwater remove-server \($0)' on that cluster, and " }.joined()
-        let step = settings.choice.step(setting: "\(code)", on: members.isEmpty ? ["the other members"] : members)
+        let step = settings.choice.step(setting: "\(code)", on: members)
         let loss = losesWrites ? ", with any writes that the other cluster lacks" : ""
         return "To join cluster \(code.cluster), \(removals)\(step). Any data is set aside in removed-ID\(loss)."
             + (admission.map { " Then an administrator must run 'swiftwater add-server \($0)', and likewise for each member." } ?? "")

@@ -17,7 +17,7 @@ public enum Remedy: Sendable, Equatable {
     /// The questions of `--force-new-cluster-on` and `--archive-restore`.
     case confirmForce(member: String, code: String)
     case chooseTimeline(codes: [String])
-    /// Earlier data keeps the empty members from founding a cluster: restore it, or move it away.
+    /// Earlier data keeps the member from founding or joining a cluster, and can be moved away.
     case clearEarlierData
 
     /// Why no code is offered yet.
@@ -26,7 +26,7 @@ public enum Remedy: Sendable, Equatable {
         case busy([String])
         /// TLS fails with these members, so they are running.
         case certificates([String])
-        /// Other members answer at the addresses of some voters, which may be running.
+        /// Some members cannot be called at their addresses, and may be running.
         case addresses
         /// These members belong to a cluster that has continued this one, and has no leader.
         case successor(ClusterID, [String])

@@ -47,7 +47,7 @@ extension Start {
         rebuild = .drafted(plan)
         let reply = WorkReply<String?> { start, failure in
             // The draft may have taken minutes.
-            start.check?.askAgain()
+            start.check?.roster = Roster()
             guard let failure else { return }
             start.report(.warning(failure))
             start.cancelRebuild(failure: failure)
@@ -57,6 +57,8 @@ extension Start {
 
     private mutating func commit(_ plan: RebuildPlan, _ offer: Remedy.Rebuild, _ check: ClusterCheck) {
         let record = rebuiltRecord(plan.identity.cluster, after: plan.base, offer, check)
+        let step = settings.choice.step(setting: "\(FollowCode(record.cluster, replacing: check.cluster))", on: [])
+        report(.warning("rebuilt the cluster as \(record.cluster). Once it serves, \(step)"))
         verdict = .startOver(.rebuild(check.own.id, record, spendsForce: settings.force != nil))
     }
 

@@ -74,7 +74,10 @@ struct ClusterSearch: Sendable {
         if settings.mode == .auto { AutomaticFounding.review(&self, caller: nil) }
     }
 
-    mutating func greeted(by caller: Hello) { if settings.mode == .auto { AutomaticFounding.review(&self, caller: caller) } }
+    mutating func greeted(by caller: Hello) {
+        if settings.mode == .auto { AutomaticFounding.review(&self, caller: caller) }
+        callBackIfFollowed(caller)
+    }
 
     mutating func inspected(_ found: EarlierData) {
         earlier = sabotage == .foundsOverArchive ? .nothing : found

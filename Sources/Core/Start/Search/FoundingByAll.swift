@@ -51,6 +51,7 @@ struct FoundingByAll: FoundingRule {
         guard hello.name == name else { return .wait("is '\(hello.name)', not '\(name)': check --initial-cluster on both") }
         guard hello.features.pledge == nil else { return .wait("was started with a different --bootstrap") }
         guard hello.cluster != 0 || hello.features.conversion == nil else { return .wait("is converting etcd's data") }
+        guard hello.features.record?.hold == nil else { return .wait("is held, with the data of a cluster that was replaced") }
         if let known = hello.configuration?.configuration {
             guard let bound = known[name: identity.name] else { return .wait(Self.complaint(about: known, without: identity.name)) }
             guard bound.id == identity.member else {

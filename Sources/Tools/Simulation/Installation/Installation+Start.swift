@@ -74,7 +74,7 @@ extension Installation {
                 report("membership", machine, "exits with a removed member's data, where it should join again")
             }
             installer.refused[machine.number] = "\(refusal)"
-            installer.lastRemedies[machine.number] = machine.start?.remedies
+            if let remedies = machine.start?.remedies, !remedies.isEmpty { installer.lastRemedies[machine.number] = remedies }
             end(machine, resets: true)
             restart(machine, after: .milliseconds(500))
         case .fail(.lost) where hasRelease && machine.volume.wasDamaged:

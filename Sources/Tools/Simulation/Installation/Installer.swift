@@ -25,7 +25,7 @@ struct Installer {
 
     var steps: [Step] = []
     /// Once the storm is over, the first step must be done by then.
-    var deadline = Instant.never
+    var deadline = Instant.zero + .seconds(30)
     /// By machine: why its last start was refused, when its node was built, and a volume that failed to mount and may return.
     var refused: [Int: String] = [:]
     /// By machine: the remedies in the log of a process that has exited.

@@ -103,13 +103,14 @@ extension Installation {
         func bringBack(_ numbers: [Int]) -> [Step] {
             let step = Step.once("bring back the machines \(numbers)") { [unowned self] in
                 release.away.removeAll(where: numbers.contains)
-                // Without a code, or with the remedy that the rebuilt member offers.
-                let isInvited = leaders.first?.start?.remedies.isEmpty == false && oneIn(2)
-                for number in numbers where !isInvited || !disasters.hasRebuilt { enable(members[number - 1]) }
+                for machine in numbers.map({ members[$0 - 1] }) where !machine.isEnabled { welcome(machine) }
             }
             return [step, convergence()]
         }
         let plan = Step.once("see who returns") { [unowned self] in
+            if let new = leaders.first?.volume.cluster, let old = disasters.replaced.last, disasters.hasRebuilt, !isAutomatic {
+                disasters.invitation = "\(FollowCode(new, replacing: old))"
+            }
             let mayMiss = disasters.hasRebuilt && release.episodesLeft > 0 && stragglers.isEmpty
             let returning = lost.filter { $0.isEnabled || !mayMiss || !oneIn(4) }.map(\.number)
             installer.steps += bringBack(returning) + (stragglers.isEmpty ? [] : bringBack(stragglers))
@@ -122,6 +123,16 @@ extension Installation {
             if oneIn(2) { installer.steps += [restart, convergence()] }
         }
         return [pause(dice.next(below: 20)), plan]
+    }
+
+    /// With the code that the rebuilt member has offered, or without one. An empty member that meets no other may found a cluster.
+    private func welcome(_ machine: Machine) {
+        let meetsLeader = leaders.contains { leader in machine.flags.others.contains(leader.listing) }
+        if let code = disasters.invitation, machine.volume.cluster == nil && !meetsLeader || oneIn(3) {
+            if !release.codes.contains(code) { release.codes.append(code) }
+            set(code, on: [machine])
+        }
+        enable(machine)
     }
 
     /// A leader has been in touch with a quorum for a while.

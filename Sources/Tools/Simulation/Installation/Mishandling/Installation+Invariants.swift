@@ -36,8 +36,9 @@ extension Installation {
         guard let history = pedigree[machine] else { return }
         switch verdict {
         case .run: if let process = machine.loaded { checkRun(of: process, on: machine, history) }
+        case .wait where machine.start?.isAskedToRebuild == true: installer.loadedAt[machine.number] = time
         case .wait
-        where machine.loaded != nil && machine.flagsAtStart.force == nil && machine.start?.isAskedToRebuild != true
+        where machine.loaded != nil && machine.flagsAtStart.force == nil
             && time > (installer.loadedAt[machine.number] ?? time) + .milliseconds(2_100):
             report("liveness", "\(machine.name) waits over two seconds for the others or the archive")
         case .startOver(.setAside(let id, _)) where !history.removed.contains(id):
@@ -67,6 +68,8 @@ extension Installation {
         if isBehind, process.node.replica.configuration.voters == [own.member], process.node.replica.configuration.removed.isEmpty {
             return report("old-data", "\(machine.name) leads alone, although a listed member has later entries")
         }
+        // In other modes the archive holds nobody, and a member runs without a quorum if a quorum was replaced.
+        guard isAutomatic else { return }
         let resumed = pedigree.archived.contains {
             $0.token == machine.flags.token && $0.history === history.parent && $0.currentAt > history.ledAt + .seconds(1)
         }
@@ -119,7 +122,7 @@ extension Installation {
         if place == pedigree.archived.count {
             pedigree.archived.append(.init(timeline: object.timeline, history: history, token: machine.flags.token))
         }
-        if pedigree.archived[place].token != machine.flags.token {
+        if isAutomatic, pedigree.archived[place].token != machine.flags.token {
             report("archive", "\(machine.name) writes into another owner's timeline")
         }
         pedigree.archived[place].end = max(pedigree.archived[place].end, object.end.index)

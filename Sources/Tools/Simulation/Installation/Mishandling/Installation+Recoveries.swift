@@ -19,6 +19,8 @@ struct Disasters {
     /// By machine: what it was when it set its data aside.
     var roles: [Int: Configuration.Member] = [:]
     var hasRebuilt = false
+    /// The follow code that the rebuilt member has logged.
+    var invitation: String?
     /// These lost machines return during the rebuild, which counts as a further fault.
     var early: [Machine] = []
     var isDisturbed = false
@@ -27,6 +29,7 @@ struct Disasters {
         owed = []
         roles = [:]
         hasRebuilt = false
+        invitation = nil
         isDisturbed = false
     }
 }

@@ -103,7 +103,12 @@ extension Installation {
             if kind == .recovered { prepareRebuild(of: member) }
             choose(rebuild.code, for: [member])
         case .follow(let follow): return carryOut(follow, offeredBy: pod)
-        case .unset:
+        case .unset(let code):
+            if let leader = leaders.first(where: { $0.hello(to: 0)?.features.record?.lineage.forkMs(from: code.cluster) != nil || $0.volume.cluster == code.cluster }), !isAutomatic {
+                note(nil, "the operator lists \(leader.name) on \(pod.name)")
+                restart([pod]) { if $0.flags.join == nil { $0.flags.others.append(leader.listing) } else { $0.flags.join = leader.listing.hostPort } }
+                return true
+            }
             note(nil, "the operator removes the code")
             set(nil, on: [pod])
             restart([pod])
@@ -114,6 +119,7 @@ extension Installation {
             restart([pod]) { $0.flags.force = .ifQuorumIsLost }
             pod.flags.force = nil
         case .chooseTimeline(let codes): choose(codes[Int(dice.next(below: UInt64(codes.count)))], for: release.pods)
+        case .clearEarlierData where pod.volume.etcd != nil: return empty([pod])
         case .clearEarlierData: return exchange(&pod.volume.hasDataSetAside, with: false) || keepOneTimeline()
         }
         return true
@@ -131,8 +137,10 @@ extension Installation {
         }
         for name in follow.namesakes { submit(.changeMembers(.remove(name: name, isForced: false)), to: leader) }
         let isForAll = follow.members.isEmpty || kind == .recovered && oneIn(2)
+        let pods = isForAll ? others : named(follow.members)
+        guard pods.contains(where: { $0.flagsAtStart.choice != "\(follow.code)" || !$0.isEnabled }) else { return !follow.namesakes.isEmpty }
         if isForAll, kind == .recovered { disturb() }
-        choose("\(follow.code)", for: isForAll ? others : named(follow.members))
+        choose("\(follow.code)", for: pods)
         return true
     }
 
@@ -172,6 +180,7 @@ extension Installation {
 
     private func empty(_ pods: [Machine]) -> Bool {
         note(nil, "the operator empties \(pods.map(\.name))")
+        installer.lastRemedies = [:]
         restart(pods) { $0.volume = Volume() }
         return true
     }
