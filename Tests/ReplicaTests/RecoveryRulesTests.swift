@@ -24,11 +24,9 @@ struct RecoveryRulesTests {
         return copy
     }
 
-    private func archive(through index: Index) -> Relatives {
-        Relatives(ownMs: 1, ownEnd: ArchivePoint(index: index, term: 1, logMs: 1, wallMs: 1, revision: index.rawValue + 200))
-    }
+    private func archive(through index: Index) -> Relatives { StartScene.archive(through: index) }
 
-    private func code(in text: String) -> String? { text.split(separator: " ").first { $0.hasPrefix("force-") }.map(String.init) }
+    private func code(in text: String) -> String? { Advice.codes(in: text).first { $0.hasPrefix("force-") } }
 
     @Test("A member is held when one of its voters was forced, unless its cluster has a leader or later writes", arguments: forms, modes)
     func forcedVoter(form: DataSummary.Form, mode: BootstrapMode) throws {
@@ -130,7 +128,7 @@ struct RecoveryRulesTests {
             $0.add([2], in: 1, of: [1, 2, 3, 4, 5], .leaderless) { $0.features.copy = copy(through: 1, term: 2) }
         }
         (scene.settings.force, scene.silentFrom) = (.ifQuorumIsLost, 5)
-        #expect(try scene.outcome() == "wait" && scene.obstacle.contains("The best copy is n2's"))
+        #expect(try scene.outcome() == "wait" && scene.obstacle.contains("but n2 has revision 101"))
     }
 
     @Test("A force waits for the answer of a member that returns at the last moment, but not for ever", arguments: modes)
@@ -150,6 +148,9 @@ struct RecoveryRulesTests {
         }
         scene.silentFrom = 5
         scene.lasting = 8
+        // It may only be restarting with its code.
+        #expect(try scene.outcome() == "run" && !scene.obstacle.contains("rebuild-"), "\(scene.obstacle)")
+        scene.lasting = 26
         #expect(try scene.outcome() == "run" && scene.obstacle.contains("The best copy is n1's"), "\(scene.obstacle)")
     }
 
@@ -168,21 +169,44 @@ struct RecoveryRulesTests {
         #expect(scene.notes.contains { "\($0)".contains("lacks committed entries") } == (form == .intact))
     }
 
-    @Test("Without a quorum, the member names each copy, the best, and the step, with the harmless one first", arguments: forms, modes)
+    @Test("In a cluster that was recovered before, --force-new-cluster-on passes over silent voters only with a code", arguments: modes)
+    func repeatedForce(mode: BootstrapMode) throws {
+        var scene = scene(.intact, mode) { $0.facts.record = StartRecord(cluster: 1, lineage: StartScene.rival(of: 7).lineage) }
+        scene.settings.force = .ifQuorumIsLost
+        #expect(try scene.outcome() == "wait" && scene.obstacle.contains("n2, n3 may be serving"), "\(scene.obstacle)")
+        scene.settings.choice.code = code(in: scene.obstacle)
+        #expect(try scene.outcome() == "force")
+        scene.entries.append(.noOperation)
+        #expect(try scene.outcome() == "wait")
+        scene.empty([2, 3])
+        #expect(try scene.outcome() == "force")
+    }
+
+    @Test("A learner that was forced holds the old voters", arguments: modes)
+    func forcedLearner(mode: BootstrapMode) throws {
+        var scene = scene(.intact, mode) { $0.add([4], in: 2, of: [4], telling: StartScene.rival()) }
+        scene.learners = [.init(id: 4, name: "n4", address: "h:4", standing: .learner)]
+        #expect(try scene.outcome() == "superseded")
+    }
+
+    @Test("A cluster that begins from one that never started dates both forks")
+    func forkOfUnstartedParent() {
+        var lineage = StartScene.rival().lineage.child(of: 2, after: 9).child(of: 3, after: 10)
+        lineage.begin(atMs: 900)
+        #expect([1, 2, 3].map(lineage.forkMs) == [500, 900, 900])
+    }
+
+    @Test("Without a quorum, the member names the best copy and the step, with the harmless one first", arguments: forms, modes)
     func advice(form: DataSummary.Form, mode: BootstrapMode) throws {
         var scene = scene(form, mode, voters: 5) {
             $0.add([2], in: 1, of: [1, 2, 3, 4, 5], .leaderless) { $0.features.copy = copy(through: 5) }
         }
-        (scene.lasting, scene.settings.archive, scene.archived, scene.settings.choice.usesVariables) = (4, "url", archive(through: 4), true)
+        (scene.lasting, scene.settings.archive, scene.archived, scene.settings.choice.deployment) = (4, "url", archive(through: 4), .variables)
         #expect(try scene.outcome() == "run")
-        guard form != .etcd else { return #expect(scene.obstacle.contains("Of those that answer, that is n2")) }
-        let step = mode == .auto ? "restart n2 with SWIFTWATER_FORCE_NEW_CLUSTER_ON=n2" : "restart n2 with --force-new-cluster,"
-        let phrases = [
-            "n3 cannot be reached", "Start them", "n2 has revision 105 (entry 5 of term 1, 1970-01-02", "the archive has revision 204",
-            step,
-        ]
+        let phrases = ["Start n3, n4, n5", "restart n2 with SWIFTWATER_RECOVERY_CHOICE=rebuild-", "revision 105 (entry 5 of term 1, 1970-01-02"]
         let places = phrases.compactMap { scene.obstacle.firstRange(of: $0)?.lowerBound }
-        #expect(places.count == phrases.count && places == places.sorted(), "\(scene.obstacle)")
+        #expect(places.count == phrases.count && places == places.sorted() && !scene.obstacle.contains("force"), "\(scene.obstacle)")
+        guard form != .etcd else { return }
         (scene.archived, scene.settings.force, scene.facts.hasSpentForce) = (archive(through: 6), .always, true)
         #expect(try scene.outcome() == "run" && scene.obstacle.contains("The best copy is the archive"))
         #expect(scene.obstacle.contains("--force-new-cluster is being ignored"))

@@ -143,7 +143,7 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
         record.hold = Hold(cause: cause, rival: 2, forkMs: 500)
         scene.facts.record = StartRecord(line: record.line)
         scene.add([2], in: 1, of: [1, 2, 3]) { $0.features.isWaking = true }
-        #expect(try scene.outcome() == cause.rawValue && scene.obstacle.contains("--force-new-cluster-on"))
+        #expect(try scene.outcome() == cause.rawValue && scene.obstacle.contains("Remedy for cluster"))
         scene.add([2], in: 1, of: [1, 2, 3])
         #expect(try scene.outcome() == "run")
     }

@@ -33,6 +33,11 @@ struct StartScene {
     /// It goes on for so many seconds, even if the member may run.
     var lasting = 0
     var probeTime = Interval.zero
+    var draftFailure: String?
+    var afterDraft: (inout StartScene) -> Void = { _ in }
+    /// TLS fails at these addresses.
+    var refusing: [Int] = []
+    private(set) var remedies: [Remedy] = []
     private(set) var seconds = 0
     private(set) var obstacle = ""
     private(set) var notes: [StartNote] = []
@@ -55,12 +60,18 @@ struct StartScene {
         return record
     }
 
+    static func archive(through index: Index) -> Relatives {
+        let end = ArchivePoint(index: index, term: 1, logMs: 1, wallMs: 1, revision: index.rawValue + 200)
+        return Relatives(ownMs: 1, ownEnd: end, ownTimeline: Timeline(cluster: 1, keyID: nil, generation: 1))
+    }
+
     mutating func add(
         _ numbers: [Int], in cluster: ClusterID, of voters: [Int], at index: Index = 0, _ state: HelloFeatures.AutoState? = .led,
         token: String = "production", telling record: StartRecord? = nil, _ change: (inout Hello) -> Void = { _ in }
     ) {
         var features = HelloFeatures()
         (features.auto, features.owner, features.record) = (state, Advertisement(token: token).owner, record)
+        features.sources = .directory
         for number in numbers {
             var hello = Hello(
                 cluster: cluster, from: MemberID(UInt64(number)), to: 1, features: features, name: "n\(number)", address: "h:\(number)",
@@ -96,9 +107,13 @@ struct StartScene {
                 switch order {
                 case .work(.force): return "force"
                 case .work(.convert(let plan, _)): return plan.identity.cluster == 1 ? "run" : "force"
+                case .work(.draft(_, let reply)):
+                    afterDraft(&self)
+                    events.append(.finished(reply(draftFailure)))
                 case .work(.emptyLog): return "leave"
                 case .work(.examine(let damage, let reply)):
-                    events.append(.finished(reply(DataSummary(try Repair(damage, in: disk, storageLimits: limits, now: now)))))
+                    let repair = try Repair(damage, in: disk, storageLimits: limits, now: now)
+                    events.append(.finished(reply(DataSummary(repair, readable: Salvage.end(of: disk)))))
                 case .work(.load(let reply)):
                     let log = WriteAheadLog(found, limits: limits, now: now)
                     let replica = try Replica(found, on: log, from: disk, first: first, seed: 1, storageLimits: limits, now: now)
@@ -110,14 +125,17 @@ struct StartScene {
                 case .greet(let call, _): events.append(.answered(call, answer(at: Int(HostPort(call.endpoint)?.port ?? 0))))
                 case .list: if let archived { events.append(.listed(ArchiveAnswer(cluster: 1, relatives: archived))) }
                 case .report(let note): notes.append(note)
-                case .repair: break
+                case .repair: events.append(.repairing(isStuck: true))
                 }
             }
             obstacle = start.obstacle ?? ""
+            remedies = start.remedies
             switch start.verdict {
             case .wait, .run: if start.check?.hasPassed == true, events.isEmpty, seconds >= lasting { return "run" }
-            case .hold(let hold): return hold.cause.rawValue
+            case .hold(let hold): if seconds >= lasting { return hold.cause.rawValue }
             case .refuse, .fail: return "refuse"
+            case .startOver(.rebuild): return "rebuild"
+            case .startOver(.follow): return "follow"
             case .startOver: return "set aside"
             }
         }
@@ -145,6 +163,8 @@ struct StartScene {
 
     private func answer(at number: Int) -> Result<Hello, CallFailure> {
         if let hello = answers[number], seconds < silentFrom, seconds >= 62 || !latecomers.contains(number) { return .success(hello) }
-        return .failure(CallFailure("no answer", isUndone: true, cause: failures[number] ?? .other))
+        var failure = CallFailure("no answer", isUndone: true, cause: failures[number] ?? .other)
+        failure.isOfTLS = refusing.contains(number)
+        return .failure(failure)
     }
 }

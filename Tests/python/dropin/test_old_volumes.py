@@ -20,11 +20,14 @@ def status(member):
 
 
 def assert_tells(member, phrase):
-    """The log, `status` and /readyz have the same words."""
+    """The log and /readyz have the same words, and `status` has their cause and their remedy."""
     def is_told():
         member.assert_running()
         said = [json.loads(line)["msg"] for line in member.log().splitlines() if phrase in line]
-        return said and said[-1] in http_get(f"{member.client_url}/readyz")[1] and said[-1] in " ".join(status(member).split())
+        if not said or said[-1] not in http_get(f"{member.client_url}/readyz")[1]:
+            return False
+        shown = " ".join(status(member).split())
+        return all(part in shown for part in said[-1].split(". Remedy for "))
     eventually(is_told, f"{member.name} tells '{phrase}'", pause=0.2)
     assert f"{member.endpoint}  unreachable" not in status(member)
     assert not [line for line in ERASING if line in member.log()]
@@ -90,7 +93,7 @@ def test_old_members_are_held_under_etcds_flags(etcd):
     survivor, *lost = members = etcd.cluster(3, failover=True)
     put(survivor, "before")
     kill(lost)
-    assert_tells(survivor, "The best copy is m1's: to go on from it, restart m1 with --force-new-cluster,")
+    assert_tells(survivor, "restart m1 with SWIFTWATER_RECOVERY_CHOICE=rebuild-")
     survivor.flags["force-new-cluster"] = "true"
     put(restart(survivor), "after")
     for member in lost:
@@ -98,22 +101,6 @@ def test_old_members_are_held_under_etcds_flags(etcd):
     for member in lost:
         assert_tells(member, "this member is held")
     assert [refuses_writes(member) for member in members] == [False, True, True]
-
-
-def test_the_printed_restore_brings_back_what_only_the_archive_has(etcd):
-    survivor, *lost = members = etcd.founders(3, failover=True)
-    archive_to(etcd, members, False)
-    etcd.start(members)
-    survivor.kill()
-    put_and_archive(lost[0].wait_until_ready(), "k", "late")
-    kill(lost)
-    assert_tells(survivor.start(wait=False), "The best copy is the archive")
-    command = re.search("'swiftwater (restore .*?)'", status(survivor))[1]
-    survivor.stop()
-    survivor.data.rename(etcd.directory / "aside")
-    etcd.swiftwater(*command.split(), status=0)
-    survivor.flags["force-new-cluster"] = "true"
-    assert value(survivor.start()) == "late"
 
 
 def test_a_majority_that_has_written_since_a_force_restarts(etcd):

@@ -1,5 +1,6 @@
 """A restore gives one cluster with the snapshot's data, and members that it leaves behind say so."""
 
+import re
 import shutil
 
 import pytest
@@ -75,6 +76,13 @@ def test_our_restore_on_every_member_is_refused(etcd):
     members[0].start().kill()
     members[0].arguments = []
     assert value(members[0].start()) == "good"
+    members[0].kill()
+    shutil.rmtree(members[0].data)
+    shutil.rmtree(members[1].data)
+    code = re.search(r"follow-\w+", members[2].log())[0]
+    for member in members:
+        member.env = {"SWIFTWATER_RECOVERY_CHOICE": code}
+    assert [value(member) for member in etcd.start(members)] == ["good"] * 3
 
 
 def test_a_member_removed_before_the_switch_says_so(etcd):

@@ -1,9 +1,11 @@
 """Real Helm installs the chart on a real kube-apiserver with its controller-manager. kubelet.py runs the pods."""
 
+import re
+
 import pytest
 from etcd_rig import EtcdRig, http_get
 from expect import eventually
-from helm_release import Release, Writer, encoded
+from helm_release import CHART, Release, Writer, encoded
 from installer_pki import authority, showing
 from kubelet import Kubelet
 from kubernetes import ControlPlane, Refused
@@ -107,6 +109,30 @@ def test_a_survivor_can_be_forced_into_a_new_cluster(release):
     # While only one empty pod is ready, the chart refuses an upgrade that would restart it.
     eventually(release.is_rolled_out, "the empty pods have joined", seconds=120, pause=0.2)
     release.apply({"forceNewClusterOn": ""})
+    assert all(written <= release.keys(pod) for pod in release.pods)
+
+
+def test_two_codes_recover_from_a_lost_quorum(release):
+    def follow_remedy(pod, kind):
+        def step():
+            with release.kubelet.hub.network():
+                text = http_get(f"http://{pod.host.address}:2381/readyz")[1]
+            return re.search(rf"run helm upgrade with (--reuse-values --set recoveryChoice={kind}-\w+), and delete pods? (.*?)\. ", text)
+        flags, names = eventually(step, f"{pod.name} offers a {kind} code", pause=0.2).groups()
+        release.helm("upgrade", "db", CHART, *flags.split())
+        release.delete(*(int(name.rpartition("-")[2]) for name in names.split(", ")))
+
+    with Writer(release) as writer:
+        release.apply({"replicaCount": 5})
+        writer.check()
+    written = release.keys(release.pods[1])
+    release.delete(0, 2, 4, volumes=True)
+    follow_remedy(release.pods[3], "rebuild")
+    held = eventually(lambda: next((pod for pod in release.pods if "this member is held" in pod.process.log()), None), "a pod is held")
+    follow_remedy(held, "follow")
+    release.wait()
+    release.delete(*range(5))
+    release.wait()
     assert all(written <= release.keys(pod) for pod in release.pods)
 
 

@@ -117,13 +117,19 @@ def test_members_mount_the_certificate_from_cert_manager(rig):
     assert variables(members)["ETCD_KEY_FILE"] == "/etc/swiftwater/client/tls.key"
 
 
-@pytest.mark.parametrize("forced", ["", "db-swiftwater-0"])
-def test_only_an_installation_and_a_force_go_ahead_without_a_leader(rig, forced):
-    objects = render(rig, "--set", f"forceNewClusterOn={forced},auth.rbac.resetRootPassword=20270101")
+def test_a_recovery_choice_restarts_no_pod(rig):
+    before, after = render(rig), render(rig, "--set", "recoveryChoice=rebuild-0123456789ab")
+    assert after["StatefulSet", "db-swiftwater"] == before["StatefulSet", "db-swiftwater"]
+    assert after["ConfigMap", "db-swiftwater-members"]["data"]["recoveryChoice"] == "rebuild-0123456789ab"
+
+
+@pytest.mark.parametrize("forced, choice", [("", ""), ("db-swiftwater-0", ""), ("", "rebuild-0123456789ab")])
+def test_only_an_installation_and_a_recovery_go_ahead_without_a_leader(rig, forced, choice):
+    objects = render(rig, "--set", f"forceNewClusterOn={forced},recoveryChoice={choice},auth.rbac.resetRootPassword=20270101")
     lenient = {job["metadata"]["annotations"]["helm.sh/hook"].split(",")[0]:
                {"--only-with-leader", "--only-these-addresses"} <= set(job["spec"]["template"]["spec"]["containers"][0]["args"])
                for (kind, _), job in objects.items() if kind == "Job"}
-    assert lenient == {"post-install": True, "pre-upgrade": bool(forced)}
+    assert lenient == {"post-install": True, "pre-upgrade": bool(forced or choice)}
     assert variables(objects["StatefulSet", "db-swiftwater"])["SWIFTWATER_RESET_ROOT_PASSWORD"] == "20270101"
 
 

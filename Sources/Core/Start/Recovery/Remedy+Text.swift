@@ -66,14 +66,14 @@ extension Remedy.Pause {
 
 extension Remedy.Rebuild {
     fileprivate func text(if condition: String, _ settings: StartSettings) -> String {
-        let source = timeline != nil ? "the archive" : isDamaged ? "what \(member) can read of its damaged directory" : "\(member)'s"
+        let source = timeline != nil ? "the archive" : isDamaged ? "the readable part of \(member)'s" : "\(member)'s"
         let upgrade = needsUpgrade ? " upgrade \(member) to this version, and" : ""
-        let losses = ["later writes"] + givenUp.map { "all writes of cluster \($0)" }
+        let caveat = passesOverArchive ? " The archive cannot be used, and may have more." : ""
+        let losses = ["any later writes"] + givenUp.map { "the writes of cluster \($0)" }
         return """
-            \(condition)\(upgrade) \(settings.choice.step(setting: code, on: [member])). That begins a new cluster from \
-            \(passesOverArchive ? "the best copy outside the archive, which cannot be used and may have more" : "the best copy"). That is \
-            \(source): \(Copies.text("it", copy)). It loses \(losses.joined(separator: ", and ")). History, sessions and tokens end, and \
-            leases restart. No file is erased.
+            \(condition)\(upgrade) \(settings.choice.step(setting: code, on: [member])). The best copy is \(source): \
+            \(Copies.text("it", copy)).\(caveat) The rebuilt cluster lacks \(losses.joined(separator: ", and ")). History, sessions and \
+            tokens end, and leases restart. No file is erased.
             """
     }
 }

@@ -161,7 +161,7 @@ extension Installation {
     private func checkRivals() {
         for leader in leaders where leader.start?.rivals == nil {
             let rival = release.pods.first {
-                $0.isUp && $0.volume.cluster ?? leader.volume.cluster != leader.volume.cluster
+                $0.hello(to: 0) != nil && $0.volume.cluster ?? leader.volume.cluster != leader.volume.cluster
                     && leader.flagsAtStart.others.contains($0.listing)
             }
             if let rival { report("rivals", "\(leader.name) does not say that \(rival.name) belongs to another cluster") }

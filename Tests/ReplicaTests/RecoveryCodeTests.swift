@@ -1,0 +1,152 @@
+@testable import Archive
+import Base
+import Consensus
+import Keyspace
+import LogFormat
+import Replica
+@testable import Start
+import Storage
+import Testing
+import VirtualDisk
+
+private let forms = [DataSummary.Form.intact, .damaged]
+private let modes = BootstrapMode.allCases
+
+@Suite("Which recovery codes are offered, and when a member obeys one")
+struct RecoveryCodeTests {
+    /// n1 of five voters, with the first code that it offers.
+    private func scene(_ form: DataSummary.Form, _ mode: BootstrapMode, _ arrange: (inout StartScene) -> Void = { _ in }) throws -> StartScene {
+        var scene = StartScene(mode, listing: 5)
+        scene.form = form
+        scene.voters = Array(1...5)
+        scene.entries = [.command, .command]
+        scene.lasting = 4
+        arrange(&scene)
+        _ = try scene.outcome()
+        scene.settings.choice.code = Advice.codes(in: scene.obstacle).first
+        return scene
+    }
+
+    private func addFellow(_ number: Int, through index: Index, to scene: inout StartScene, busy: HelloFeatures.Busy? = nil) {
+        scene.add([number], in: 1, of: Array(1...5), .leaderless) {
+            $0.features.copy = CopyState(end: LogPosition(index: index, term: 1))
+            $0.features.busy = busy
+        }
+    }
+
+    @Test("A rebuild waits 20 s for silent voters, and not at all for empty ones", arguments: forms, modes)
+    func patience(form: DataSummary.Form, mode: BootstrapMode) throws {
+        var scene = try scene(form, mode)
+        #expect(try scene.outcome() == "rebuild" && scene.seconds == 20)
+        scene.empty([2, 3, 4, 5])
+        #expect(try scene.outcome() == "rebuild" && scene.seconds == 0)
+    }
+
+    @Test("A quorum, a leader or a better copy cancels it, also once the draft is written", arguments: forms, modes)
+    func cancellation(form: DataSummary.Form, mode: BootstrapMode) throws {
+        let changes: [(inout StartScene) -> Void] = [
+            { for number in 2...4 { addFellow(number, through: 2, to: &$0) } }, { $0.add([2], in: 1, of: Array(1...5)) },
+            { $0.add([2], in: 2, of: [2], telling: StartScene.rival()) }, { addFellow(2, through: 3, to: &$0) },
+            { addFellow(2, through: 3, to: &$0, busy: .damaged) }, { $0.refusing = [2] },
+        ]
+        for change in changes {
+            var early = try scene(form, mode)
+            var late = early
+            change(&early)
+            late.afterDraft = change
+            #expect(try [early.outcome(), late.outcome()].allSatisfy { $0 == "run" || $0 == "superseded" })
+            #expect([early, late].allSatisfy { "\($0.notes)".contains("ignoring the recovery choice") })
+        }
+    }
+
+    @Test("A code for other data delays no start", arguments: modes)
+    func staleCode(mode: BootstrapMode) throws {
+        var scene = try scene(.intact, mode)
+        scene.lasting = 0
+        scene.entries.append(.noOperation)
+        #expect(try scene.outcome() == "run" && scene.seconds <= 2)
+    }
+
+    @Test("No code is offered while a member may have more, or beside a quorum", arguments: modes)
+    func pauses(mode: BootstrapMode) throws {
+        func remedies(_ arrange: (inout StartScene) -> Void) throws -> [Remedy] { try scene(.intact, mode, arrange).remedies }
+        #expect(try remedies { $0.failures = [2: .starting] } == [.wait(.busy(["n2"]))])
+        #expect(try remedies { addFellow(2, through: 1, to: &$0, busy: .repairing) } == [.wait(.busy(["n2"]))])
+        #expect(try remedies { $0.refusing = [2, 3] } == [.wait(.certificates(["n2", "n3"]))])
+        #expect(try remedies { $0.add([2], in: 1, of: Array(1...5), .leaderless) { $0.features.sources = .archive } }.last == .wait(.archiveReader("n2")))
+        #expect(try remedies { for number in 2...3 { addFellow(number, through: 2, to: &$0) } } == [.start(["n4", "n5"], areListed: true)])
+    }
+
+    @Test("The member of an earlier release is upgraded first")
+    func earlierRelease() throws {
+        let scene = try scene(.intact, .all) {
+            addFellow(2, through: 3, to: &$0)
+            $0.answers[2]?.features.sources = nil
+        }
+        #expect(scene.obstacle.contains("upgrade n2 to this version, and restart n2"), "\(scene.obstacle)")
+    }
+
+    @Test("If the archive cannot be restored, the member says so, and offers a code that does without it", arguments: forms)
+    func failedDraft(form: DataSummary.Form) throws {
+        var scene = try scene(form, .all) {
+            $0.settings.archive = "url"
+            $0.archived = StartScene.archive(through: 9)
+        }
+        scene.draftFailure = "the download has failed"
+        scene.lasting = 30
+        #expect(try scene.outcome() == "run" && scene.obstacle.contains("the download has failed"), "\(scene.obstacle)")
+        let codes = Advice.codes(in: scene.obstacle)
+        #expect(codes.count == 2 && codes.first == scene.settings.choice.code)
+        scene.settings.choice.code = codes.last
+        scene.draftFailure = nil
+        #expect(try scene.outcome() == "rebuild")
+    }
+
+    @Test("A draft keeps the feature level, and says how much space it lacks")
+    func draft() throws {
+        let scene = try scene(.intact, .all)
+        guard case .rebuild(let offer)? = scene.remedies.last else { return #expect(Bool(false), "\(scene.remedies)") }
+        var limits = StorageLimits()
+        limits.segmentBytes = 64 << 10
+        limits.maxFrameBytes = 8 << 10
+        let identity = Identity(member: 1, name: "n1", cluster: 1, configuration: StartScene.members([1]).encode())
+        let old = VirtualDisk()
+        let log = (1...2).map { Entry(term: 1, index: Index(UInt64($0)), kind: .noOperation, timeMs: 1, data: Bytes()) }
+        _ = try Storage.rewrite(Storage.make(identity, in: old, limits: limits), in: old, limits: limits) {
+            $0.write(token: 1, hardState: HardState(term: 1), truncateFrom: nil, entries: log)
+        }
+        let plan = RebuildPlan(identity: identity, offer: offer, base: 1_000, sabotage: nil)
+        let full = VirtualDisk()
+        full.capacity = 0
+        #expect(plan.write(into: full, from: old, or: nil, nowMs: { 1 }, limits: limits)?.contains("about 1 MiB of free space") == true)
+        let new = VirtualDisk()
+        #expect(plan.write(into: new, from: VirtualDisk(), or: nil, nowMs: { 1 }, limits: limits)?.contains("ends at entry 0") == true)
+        #expect(plan.write(into: new, from: old, or: nil, nowMs: { 1 }, limits: limits) == nil)
+        let level = Salvage(new)?.keyspace.featureLevel
+        #expect(level == .first)
+    }
+
+    @Test("A follow code keeps its members from voting, and moves them once the name is free", arguments: forms + [.etcd], modes)
+    func following(form: DataSummary.Form, mode: BootstrapMode) throws {
+        var scene = try scene(form, mode) { $0.add([2], in: 2, of: [2], telling: StartScene.rival()) }
+        let code = FollowCode(2, replacing: 1)
+        #expect(scene.settings.choice.code == "\(code)")
+        #expect(try scene.outcome() == "follow")
+        scene.add([2], in: 2, of: [1, 2], telling: StartScene.rival())
+        #expect(try scene.outcome() == (mode == .auto ? "follow" : "superseded"))
+        #expect(mode == .auto || scene.obstacle.contains("swiftwater remove-server n1"))
+        scene.answers = [:]
+        #expect(try scene.outcome() == "superseded" && scene.remedies == [.unset(code)])
+        scene.settings.choice.code = "\(FollowCode(1, replacing: 7))"
+        #expect(try scene.outcome() == "run")
+    }
+
+    @Test("Advice and codes survive their text")
+    func text() {
+        let code = FollowCode(ClusterID(.max), replacing: 1)
+        let advice = Advice(for: 5, "Run: --recovery-choice=\(code), or rebuild-0123456789ab. See removed-ID.")
+        #expect(FollowCode("\(code)") == code && FollowCode("\(code)0") == nil && !code.replaces(2))
+        #expect(advice.codes == ["\(code)", "rebuild-0123456789ab"])
+        #expect(Advice.split(advice.appended(to: "no leader")) == ("no leader", advice) && Advice.split("no leader").advice == nil)
+    }
+}
