@@ -1,5 +1,6 @@
 @_spi(Sabotage) import Base
 import Consensus
+import Storage
 import Testing
 
 @_spi(Sabotage) @testable import Simulation
