@@ -2,13 +2,14 @@
 /// above it, and the three rooms at the heart import `Base` alone.
 enum Rooms {
     static let order = [
-        "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Start", "Simulation",
-        "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "EtcdFiles", "ArchiveStores", "Platform", "MemberFiles", "Server", "Startup",
-        "NativeAPI", "EtcdAPI", "ClientCompat", "Client", "Gateway", "Console", "CLI", "Bench", "Lab", "Migrate", "Tools", "swiftwaterd",
-        "swiftwater",
+        "Base", "Consensus", "Health", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Start",
+        "Simulation", "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "EtcdFiles", "ArchiveStores", "Platform", "MemberFiles", "Server",
+        "Startup", "NativeAPI", "EtcdAPI", "ClientCompat", "Client", "Gateway", "Console", "CLI", "Bench", "Lab", "Migrate", "Tools",
+        "swiftwaterd", "swiftwater",
     ]
     static let pure: Set = [
-        "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Start", "Simulation",
+        "Base", "Consensus", "Health", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Start",
+        "Simulation",
     ]
     static let knowsBaseAlone: Set = ["Consensus", "Keyspace", "LogFormat"]
 

@@ -71,6 +71,7 @@ extension Random {
                 leaderCommit: Index(number()), round: number(),
                 silence: bool() ? nil : .milliseconds(UInt64(below(1 << 40))))
             body.asksForProbe = bool()
+            body.cannotCommit = bool()
             let silence = body.silence.map { ["silence_ms": json($0.milliseconds)] } ?? [:]
             return (
                 "AppendEntriesRequest", .appendEntries(body),
@@ -79,7 +80,7 @@ extension Random {
                     [
                         "prev_log_index": json(body.prevLogIndex.rawValue), "prev_log_term": json(body.prevLogTerm.rawValue),
                         "entries": body.entries.map { json($0) }, "leader_commit": json(body.leaderCommit.rawValue),
-                        "round": json(body.round), "asks_for_probe": body.asksForProbe,
+                        "round": json(body.round), "asks_for_probe": body.asksForProbe, "cannot_commit": body.cannotCommit,
                     ])
             )
         case 3:

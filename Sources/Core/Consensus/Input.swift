@@ -46,6 +46,8 @@ public struct Input: Sendable {
     public var wantsLease = false
     /// This member's disk takes no commands until it has more room.
     public var isDiskFull = false
+    /// This leader has writes that it cannot propose yet.
+    public var holdsWritesBack = false
     /// Bytes that the disk has for the log and the next snapshot; nil when that is not known.
     public var diskRoom: Int?
     /// The state machine is far behind the commit index: after a start, or after this member was away.
@@ -92,6 +94,7 @@ public struct Input: Sendable {
         areReadsShared = false
         wantsLease = false
         isDiskFull = false
+        holdsWritesBack = false
         diskRoom = nil
         isReplaying = false
         isShortOfMemory = false

@@ -91,6 +91,9 @@ public struct Parameters: Sendable, Equatable {
     /// How long a follower may fail to catch up before its clients are sent elsewhere.
     public var stallPatience: Interval = .seconds(2)
 
+    /// How long writes may wait without any commit before the cluster counts as down. etcd fails a request after the same time.
+    public var outagePatience: Interval = .seconds(7)
+
     /// How long a leader slows costly writes for a follower that replays its log.
     public var replayPatience: Interval = .seconds(30)
 

@@ -27,6 +27,8 @@ struct Following: Sendable {
     var stallHeardAt = Instant.zero
     /// See `AppendEntries.asksForProbe`.
     var isAskedToProbe = false
+    /// See `AppendEntries.cannotCommit`.
+    var leaderCannotCommit = false
     /// When a reply next carries a `ClockReading`.
     var clocksDueAt = Instant.zero
     /// The term that this member campaigns for because an operator has chosen it.

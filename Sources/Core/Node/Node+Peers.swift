@@ -18,6 +18,8 @@ public struct Peer: Sendable {
     var silentSince: Instant
     var isConnected = false
     var connectedAt = Instant.zero
+    /// Why TLS ended the last attempt to connect, if it did.
+    var tlsFailure: String?
     /// Its committed log contradicts this member's.
     var isForked = false
     /// When it is greeted again; `.never` while nothing is wrong, or while it is being asked.
@@ -100,6 +102,7 @@ extension Node {
         update(id) { [now] in
             $0.isConnected = true
             $0.connectedAt = now
+            $0.tlsFailure = nil
             $0.isGreeted = false
             $0.greetAt = .never
         }

@@ -154,6 +154,7 @@ public struct Node: ~Copyable {
         switch heard {
         case .connected(let id): connected(id, into: &effects)
         case .disconnected(let id): disconnected(id, &turn, into: &effects)
+        case .connectFailed(let id, let tlsFailure): update(id) { $0.tlsFailure = tlsFailure }
         case .streamEnded(let id, let reason): streamEnded(id, reason, &turn, into: &effects)
         case .greeted(let id, let answer): greeted(id, answer, &turn, into: &effects)
         case .probed(let id, let isStalled): probed(id, isStalled: isStalled, into: &effects)

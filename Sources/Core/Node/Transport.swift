@@ -39,6 +39,8 @@ public enum Heard: Sendable {
     case connected(MemberID)
     /// The connection is gone.
     case disconnected(MemberID)
+    /// An attempt to connect has failed. `tlsFailure` says why, if TLS ended it: then the member runs.
+    case connectFailed(MemberID, tlsFailure: String?)
     /// The member does not take this one's entries any more, though the connection stands.
     case streamEnded(MemberID, String)
     case greeted(MemberID, Result<Hello, CallFailure>)

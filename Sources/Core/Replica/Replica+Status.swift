@@ -47,6 +47,11 @@ extension Replica {
     public var isFarBehind: Bool { core.raft.isFarBehind }
     public var isFirstCommitOverdue: Bool { core.raft.isFirstCommitOverdue }
     public var cannotStore: Bool { core.raft.cannotStore }
+    public func cannotCommit(at now: Instant) -> Bool { core.raft.cannotCommit(at: now) }
+    public var hasCommittedInTerm: Bool { core.raft.hasCommittedInTerm }
+    public var nextToCommit: Index { core.raft.nextToCommit }
+    public func hasStalledDisk(_ member: MemberID, at now: Instant) -> Bool { core.raft.hasStalledDisk(member, at: now) }
+    public var isMirror: Bool { core.keyspace.isMirror }
     public var slowMembers: [(member: MemberID, slowness: Slowness)] { core.raft.slowMembers }
     /// A wall clock that differs from the others' by more than this is reported.
     public static let clockToleranceMs: Int64 = 5_000

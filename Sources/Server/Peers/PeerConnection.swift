@@ -6,6 +6,7 @@ import LogFormat
 import Logging
 import Node
 import Replica
+import TLS
 import Wire
 
 /// A connection to another member: a stream of AppendEntries, and single calls beside it. Nothing is repeated here: what gets lost,
@@ -41,6 +42,9 @@ final class PeerConnection {
         // A connection that breaks has ended its stream first: that is no news of its own.
         peers.engine.input.heard.removeAll { if case .streamEnded(id, _) = $0 { true } else { false } }
         peers.engine.input.heard.append(.disconnected(id))
+        guard state == .transientFailure else { return }
+        let failure = channel.lastFailure
+        peers.engine.input.heard.append(.connectFailed(id, tlsFailure: TLSFilter.isComplaint(failure) ? failure : nil))
     }
 
     func close() {

@@ -50,6 +50,7 @@ public final class Store {
         spaceAlarm = SpaceAlarm(engine, requests)
         backups = Backups(log: log)
         versions = FrozenVersions(engine)
+        cluster.knowsUsers = { [gate] in gate.catchUp.isSettled }
     }
 
     public var revision: UInt64 { engine.node.replica.revision }

@@ -1,6 +1,7 @@
 import Base
 import Consensus
 import DequeModule
+import Health
 import Node
 import Platform
 import Wire

@@ -4,6 +4,7 @@ import Consensus
 import Disk
 import EventLoop
 import GRPC
+import Health
 import Keyspace
 import LogFormat
 import Logging
@@ -120,7 +121,7 @@ public final class Telemetry {
         let status = cluster.status()
         // Every start and every election would be an outage otherwise.
         guard let health = status.health, !status.leader.isEmpty || cluster.hasLostLeader else { return }
-        cluster.journal.note(health)
+        if health.title != HealthCheck.electing { cluster.journal.note(health) }
     }
 
     /// A client's call has ended.

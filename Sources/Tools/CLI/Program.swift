@@ -114,6 +114,9 @@ package struct Program: Sendable {
         case .prompt(var connection):
             try etcdctl.resolve(&connection)
             return try prompt(connection)
+        case .one(.request(let request), var connection) where request == .status || request == .health:
+            try etcdctl.resolve(&connection)
+            return etcdctl.addingHint(to: try diagnose(request, connection), of: connection)
         case .one(let command, var connection):
             try etcdctl.resolve(&connection)
             let printed = if let failure = try signIn(&connection) { failure } else { try one(command, connection) }
@@ -154,14 +157,28 @@ package struct Program: Sendable {
                 connection.endpoints = [Self.defaultEndpoint]
             }
             let client = try client(try Lab.connection(connection, for: request, environment(Self.environmentVariable)))
-            let runner = Runner(client: client, style: connection.output == .json ? .json : .plain, write: writeAll)
-            let work = { @Sendable in
-                let printed = await runner.run(request)
-                await client.close()
-                return printed
-            }
-            return request.isEndless ? blockingUntilInterrupted(work) : StatusLine.during(request.activity) { blocking(work) }
+            return run(request, by: Runner(client: client, style: connection.output == .json ? .json : .plain, write: writeAll))
         }
+    }
+
+    /// A sign-in is a write. If the cluster cannot commit it, that is a finding and not an error.
+    private func diagnose(_ request: Request, _ given: Grammar.Connection) throws(UsageError) -> Printed {
+        var connection = given
+        var outage: ClientError?
+        if let failure = try signIn(&connection, onOutage: { outage = $0 }) { return failure }
+        let client = try client(connection, onOutage: { outage = $0 })
+        var runner = Runner(client: client, style: connection.output == .json ? .json : .plain, write: writeAll)
+        runner.signInFailure = outage
+        return run(request, by: runner)
+    }
+
+    private func run(_ request: Request, by runner: Runner) -> Printed {
+        let work = { @Sendable in
+            let printed = await runner.run(request)
+            await runner.client.close()
+            return printed
+        }
+        return request.isEndless ? blockingUntilInterrupted(work) : StatusLine.during(request.activity) { blocking(work) }
     }
 
     // MARK: Settings
@@ -177,9 +194,11 @@ package struct Program: Sendable {
     }
 
     /// With `others`, it calls the connection's endpoints and those, and learns no more.
-    package func client(_ connection: Grammar.Connection, andOnly others: [Endpoint]? = nil) throws(UsageError) -> Client {
+    package func client(_ connection: Grammar.Connection, andOnly others: [Endpoint]? = nil, onOutage: OutageHandler? = nil)
+        throws(UsageError) -> Client
+    {
         var options = connection.timeout.map { ClientOptions(timeout: $0) } ?? ClientOptions()
-        try authenticate(&options, for: connection)
+        try authenticate(&options, for: connection, onOutage: onOutage)
         options.learnsEndpoints = others == nil
         options.onWatchOutage = { error in
             let text = error.map { "the watch is not connected, and keeps trying: \($0)" } ?? "the watch is connected"

@@ -12,6 +12,8 @@ package struct Runner: Sendable {
     package let style: Style
     /// Where standard output goes; false when nobody reads it any more.
     package let write: @Sendable ([UInt8]) -> Bool
+    /// For `status` and `health`: the cluster could not commit the sign-in.
+    var signInFailure: ClientError?
 
     package init(client: Client, style: Style, write: @escaping @Sendable ([UInt8]) -> Bool) {
         (self.client, self.style, self.write) = (client, style, write)
@@ -73,7 +75,7 @@ package struct Runner: Sendable {
             case .du(let order): return try await usage(order)
             case .quota(let order): return try await run(order)
             case .lock(let order): return try await lock(order)
-            case .status: return ClusterPrinter(style).status(await currentReports())
+            case .status: return ClusterPrinter(style).status(await currentReports(), signInFailure: signInFailure)
             case .health: return await health()
             case .endpointHealth(let ofCluster): return try await endpointHealth(ofCluster: ofCluster)
             case .events(let span): return try await events(within: span)

@@ -1,5 +1,6 @@
 """`health`, `status`, `endpoint health` and `events` on real members. HealthCheckTests has the rules."""
 
+import json
 import re
 
 import httpx
@@ -59,3 +60,28 @@ def test_members_that_answer_are_not_unreachable():
             assert httpx.get(f"http://{cluster[0].endpoint}/v1/cluster/{route}", timeout=60).status_code == 401
         assert cluster.cli("--user", "guest:secret", "health").startswith("healthy")
         assert "becomes leader" in cluster.cli("--user", "guest:secret", "events")
+
+
+def test_a_sign_in_without_a_quorum_ends_in_a_verdict():
+    with Cluster(members=2, failover=True) as cluster:
+        for line in "user add root", "user grant root root", "auth enable":
+            cluster.cli(*line.split(), input="secret\n")
+        assert "wrong name or password" in cluster.try_cli("--user", "root:guess", "health", status=2).stderr
+        cluster[1].kill()
+        as_root = "--user", "root:secret", "--timeout", "1s"
+        eventually(lambda: "n2 cannot be reached" in " ".join(cluster.cli(*as_root, "status", status=2).split()), "the cause is printed")
+        assert json.loads(cluster.cli(*as_root, "--output", "json", "health", status=2))["level"] == "down"
+        etcdctl = {"ETCDCTL_USER": "root:secret", "ETCDCTL_ENDPOINTS": ",".join(cluster.endpoints)}
+        assert cluster.cli("--timeout", "1s", "health", env=etcdctl, status=2).startswith("down: no quorum commits a sign-in")
+        cluster.kill()
+        assert cluster.cli(*as_root, "health", status=3).startswith("down: no member answers")
+
+
+@pytest.mark.cluster(members=1, flags=["--quota", "1MiB"])
+def test_a_full_store_serves_what_its_verdict_says(cluster):
+    cluster.cli("set", "filler", "-", input="x" * ((1 << 20) + 10_000))
+    assert "Reads and deletes work. Writes that grow the store fail" in cluster.cli("health")
+    cluster.cli("set", "k", "v", status=2)
+    cluster.cli("get", "filler")
+    cluster.cli("del", "filler")
+    assert cluster.cli("health").startswith("healthy")

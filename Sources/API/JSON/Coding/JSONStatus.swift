@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Health
 import Keyspace
 import Server
 import Wire
@@ -12,6 +13,7 @@ extension MemberReport {
     var fields: JSONObject {
         let history = status.history
         let peerAddress: String? = status.peerAddress.isEmpty ? nil : status.peerAddress
+        let remedy: String? = status.remedy.isEmpty ? nil : status.remedy
         return [
             "role": status.role.name,
             "name": status.name,
@@ -61,6 +63,7 @@ extension MemberReport {
             "history": ["age_ms": history.limits.ageMs, "bytes": history.limits.bytes, "bytes_in_use": history.bytes] as JSONObject,
             "archive": status.archive?.fields,
             "health": status.health?.fields,
+            "remedy": remedy,
         ]
     }
 

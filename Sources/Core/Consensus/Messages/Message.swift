@@ -85,6 +85,8 @@ public struct AppendEntries: Sendable, Equatable {
     public var isStalled = false
     /// Another follower cannot call the leader, so the receiver should test its own link.
     public var asksForProbe = false
+    /// The leader refuses writes for lack of disk space, or has committed none for long.
+    public var cannotCommit = false
     /// For the receiver, should it lead next: see `LeaseCheckpointer`. Nil: no news.
     public var silentLeases: [SilentLease]?
 

@@ -25,6 +25,7 @@ extension Raft {
         following.trustedUntil = now + parameters.trust
         if request.isStalled { following.stallHeardAt = now }
         following.isAskedToProbe = request.asksForProbe
+        following.leaderCannotCommit = request.cannotCommit
         mayWin = false
         awaitsElection = false
         vainCampaigns = 0

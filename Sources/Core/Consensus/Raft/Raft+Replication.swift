@@ -161,6 +161,7 @@ extension Raft {
             round: leading.round, silence: silenceAsked)
         request.isStalled = leadsStall
         request.asksForProbe = leading.asksForProbe
+        request.cannotCommit = cannotCommit(at: now)
         if let loss = peers[place].loss, !loss.isMended {
             // An entry that the log no longer has is committed, and so is the last one that the snapshot covers.
             let index = max(min(loss.through, durability.durableIndex), log.baseIndex)
@@ -346,6 +347,7 @@ extension Raft {
 
     /// The commit index moved, on any role.
     mutating func committed(into effects: inout Effects) {
+        awaitsCommitSince = .never
         effects.noteRoutine(.committed(through: commitIndex))
         settleConfigurations(into: &effects)
     }

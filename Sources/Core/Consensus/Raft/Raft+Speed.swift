@@ -24,7 +24,7 @@ extension Raft {
         }
     }
 
-    private func recentSpeed(of place: Int) -> Speed? {
+    func recentSpeed(of place: Int) -> Speed? {
         now - peers[place].speedHeardAt <= parameters.electionTimeout.upperBound ? peers[place].speed : nil
     }
 

@@ -47,6 +47,8 @@ public struct Raft: ~Copyable {
     var clock: LogClock
     /// When this member entered its term, or started in it.
     var termEnteredAt: Instant
+    /// Since when writes have waited and nothing has committed. It outlasts terms.
+    var awaitsCommitSince = Instant.never
 
     // What the disk was told, and what this step will tell it.
     var durability: Durability
@@ -177,6 +179,7 @@ public struct Raft: ~Copyable {
         if input.wantsLease, role == .leader { wantLease() }
         if let target = input.transferTo { startTransfer(to: target, isChosen: input.isTargetChosen, into: &effects) }
         issueWrite(into: &effects)
+        noteWaitingWrites(areHeldBack: input.holdsWritesBack)
         if role == .leader { lead(isBusy: input.areReadsShared, into: &effects) } else { askForReadIndex(into: &effects) }
         if commitIndex > before.commitIndex { effects.commitIndex = commitIndex }
         if role != before.role { effects.roleChanged = role }

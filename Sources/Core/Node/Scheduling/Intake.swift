@@ -30,7 +30,7 @@ struct Intake: ~Copyable {
     private var allowanceRetries = 0
 
     private var now = Instant.zero
-    private var leaderlessSince: Instant?
+    private(set) var leaderlessSince: Instant?
     private var stall = CommitStall()
     private var wasLeader = false
     private var isClosed = false

@@ -25,6 +25,7 @@ extension Replica {
         core.input.isShortOfMemory = memory.wantsCompaction(core)
         core.input.backpressure = memory.backpressure
         core.input.isDiskFull = room.isDiskFull(core)
+        core.input.holdsWritesBack = writes.gatheredCount > proposing || core.raft.role == .leader && snapshotter.isShortOfRoom(core)
         core.input.diskRoom = core.storage.diskRoomBytes
         core.input.repliesProvisionally = core.keyspace.featureLevel >= .provisionalReplies
         screen.filter(&room, snapshotter, &core, into: &effects)

@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Health
 import Keyspace
 
 extension Wire {

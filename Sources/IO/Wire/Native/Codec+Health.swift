@@ -1,6 +1,7 @@
 import Base
 import CProto
 import CProtobufC
+import Health
 
 // A member's verdict on health, and the events that it remembers.
 extension Wire.Codec {

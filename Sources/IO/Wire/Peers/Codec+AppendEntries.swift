@@ -34,6 +34,7 @@ extension Wire.Codec {
         request.pointee.lost_term = body.lostThrough.term.rawValue
         request.pointee.stalled = body.isStalled ? 1 : 0
         request.pointee.asks_for_probe = body.asksForProbe ? 1 : 0
+        request.pointee.cannot_commit = body.cannotCommit ? 1 : 0
         if let leases = body.silentLeases {
             let list = arena.make(swiftwater__v1__silent_leases__init)
             (list.pointee.n_ids, list.pointee.ids) = build(leases.map(\.id))
@@ -64,6 +65,7 @@ extension Wire.Codec {
             body.lostThrough = LogPosition(index: Index(request.lost_through), term: Term(request.lost_term))
             body.isStalled = request.stalled != 0
             body.asksForProbe = request.asks_for_probe != 0
+            body.cannotCommit = request.cannot_commit != 0
             if let list = request.silent_leases?.pointee {
                 guard list.n_ids == list.n_silences_ms, list.n_ids <= SilentLease.most else { throw .malformed("SilentLeases") }
                 body.silentLeases = (0..<list.n_ids).map { SilentLease(id: list.ids[$0], silence: .milliseconds(list.silences_ms[$0])) }

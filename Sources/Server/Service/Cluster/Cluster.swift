@@ -3,6 +3,7 @@ import Base
 import Consensus
 import DequeModule
 import EventLoop
+import Health
 import Keyspace
 import LogFormat
 import Node
@@ -28,9 +29,10 @@ public final class Cluster {
     public private(set) var term: Term
     public private(set) var isRemoved: Bool
     public private(set) var leaderChanges: UInt64 = 0
-    private var leaderlessSince: Instant?
     private var firstLeaderAt: Instant?
     var archiveStatus: () -> Wire.ArchiveStatus? = { nil }
+    /// See `CatchUp.isSettled`.
+    var knowsUsers: () -> Bool = { true }
     var journal = EventJournal()
 
     init(_ loop: Loop, _ engine: Engine, options: MemberOptions) {
@@ -45,7 +47,6 @@ public final class Cluster {
         let present = engine.node.replica.leader
         if present != nil, present != leader { (leaderChanges, firstLeaderAt) = (leaderChanges + 1, firstLeaderAt ?? loop.now) }
         (leader, term, isRemoved) = (present, engine.node.replica.term, engine.node.replica.isRemoved)
-        leaderlessSince = leader == nil ? leaderlessSince ?? loop.now : nil
         guard configurationChanges != engine.node.replica.configurationChanges else { return }
         configurationChanges = engine.node.replica.configurationChanges
         listedID = configuration[memberID]?.listedID ?? listedID
@@ -62,16 +63,7 @@ public final class Cluster {
     /// This member lags because its disk hangs or is full.
     public var lagsByDisk: Bool { engine.node.replica.lagsByDisk }
 
-    /// Whether this member has had no leader for longer than an election takes.
-    public var hasLostLeader: Bool {
-        guard let leaderlessSince else { return false }
-        let patience = max(.seconds(2), Interval(nanoseconds: 4 * options.electionTimeout.nanoseconds))
-        // A learner has already waited that long when it gives its leader up.
-        if !engine.node.replica.isVoter, let silence = engine.node.replica.leaderHeard(before: loop.now) {
-            return silence >= patience
-        }
-        return loop.now - leaderlessSince >= patience
-    }
+    public var hasLostLeader: Bool { engine.node.hasLostLeader(at: loop.now) }
 
     /// Whether clients should be sent here: not to a member that knows no leader, cannot connect to it, or lacks entries.
     public var isReady: Bool { whyNotReady == nil }
@@ -138,8 +130,16 @@ public final class Cluster {
             engine.node.replica.lag(of: learner.id).map { Wire.LearnerLag(name: learner.name, lagMs: $0.milliseconds) }
         }
         status.archive = archiveStatus()
-        status.health = health(given: status, view)
+        status.health = health(given: status)
         return status
+    }
+
+    private func health(given status: Wire.Status) -> ClusterHealth {
+        var check = engine.node.healthCheck(at: loop.now)
+        check.addServerFacts(from: status)
+        check.whyNotReady = whyNotReady
+        if !knowsUsers() { check.servesLocalReads = false }
+        return check.verdict
     }
 
     /// Empty unless this member leads.

@@ -39,7 +39,7 @@ struct Etcdctl {
     }
 
     /// Signs in as `ETCDCTL_USER`. Nil if the cluster needs no user, or does not answer, which the command then reports.
-    func signIn(for connection: Grammar.Connection) throws(UsageError) -> (token: String, login: EtcdLogin?)? {
+    func signIn(for connection: Grammar.Connection, onOutage: OutageHandler?) throws(UsageError) -> (token: String, login: EtcdLogin?)? {
         guard connection.user == nil, let user = self["USER"], let list = try list(covering: connection) else { return nil }
         var own = connection
         (own.user, own.password) = (user, self["PASSWORD"])
@@ -57,12 +57,11 @@ struct Etcdctl {
             guard wantsUser, isTerminal || connection.mayReadPassword else { return nil }
         }
         guard let login = try own.login() else { return nil }
-        let answer: Result<String, ClientError> = blocking {
-            do throws(ClientError) { return .success(try await client.signIn(user: login.user, password: login.password)) } catch {
-                return .failure(error)
+        do { return (try client.token(for: login).get(), login) } catch {
+            if error.isOutage, let onOutage {
+                onOutage(error)
+                return nil
             }
-        }
-        do { return (try answer.get(), login) } catch {
             guard case .rejected(let status) = error.kind, status.reason != .authIsOff else { return nil }
             throw UsageError(
                 "cannot sign in as ETCDCTL_USER: \(error)",

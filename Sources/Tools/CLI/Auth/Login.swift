@@ -67,19 +67,26 @@ struct WhoAmIArguments: Tool {
     }
 }
 
+/// Takes the error of a sign-in that the cluster could not commit. The command then goes on without that user.
+package typealias OutageHandler = (ClientError) -> Void
+
 extension Program {
     /// With a password, the client also signs in again when its token ends.
-    package func authenticate(_ options: inout ClientOptions, for connection: Grammar.Connection) throws(UsageError) {
+    package func authenticate(_ options: inout ClientOptions, for connection: Grammar.Connection, onOutage: OutageHandler? = nil)
+        throws(UsageError)
+    {
         options.credentials = try credentials(connection)
         if let domain = environment("SWIFTWATER_MEMBER_DOMAIN"), !domain.isEmpty { options.memberDomain = domain }
-        let identity = try identity(connection)
+        let identity = try identity(connection, onOutage: onOutage)
         (options.token, options.etcdLogin) = (identity?.token, identity?.login ?? options.etcdLogin)
     }
 
     /// What names the user, where no certificate does.
     package func token(_ connection: Grammar.Connection) throws(UsageError) -> String? { try identity(connection)?.token }
 
-    private func identity(_ connection: Grammar.Connection) throws(UsageError) -> (token: String, login: EtcdLogin?)? {
+    private func identity(_ connection: Grammar.Connection, onOutage: OutageHandler? = nil) throws(UsageError) -> (
+        token: String, login: EtcdLogin?
+    )? {
         if let token = connection.token { return (token, try connection.login()) }
         if let token = environment("SWIFTWATER_TOKEN") {
             guard token.utf8.allSatisfy({ (0x21...0x7e).contains($0) }) else { throw UsageError("SWIFTWATER_TOKEN is not a valid token") }
@@ -87,23 +94,39 @@ extension Program {
         }
         guard connection.certificate == nil else { return nil }
         if let saved = TokenFile(self).token(for: try endpoints(connection)) { return (saved, nil) }
-        return environment("SWIFTWATER_CERT") == nil ? try etcdctl.signIn(for: connection) : nil
+        return environment("SWIFTWATER_CERT") == nil ? try etcdctl.signIn(for: connection, onOutage: onOutage) : nil
     }
 
     /// Obeys `--user NAME[:PASSWORD]`. Gives what to print when that fails.
-    func signIn(_ connection: inout Grammar.Connection) throws(UsageError) -> Printed? {
+    func signIn(_ connection: inout Grammar.Connection, onOutage: OutageHandler? = nil) throws(UsageError) -> Printed? {
         guard let login = try connection.login() else { return nil }
-        return try signIn(login.user, login.password, &connection)
+        return try signIn(login.user, login.password, &connection, onOutage: onOutage)
     }
 
-    fileprivate func signIn(_ name: String, _ password: String, _ connection: inout Grammar.Connection) throws(UsageError) -> Printed? {
+    fileprivate func signIn(_ name: String, _ password: String, _ connection: inout Grammar.Connection, onOutage: OutageHandler? = nil)
+        throws(UsageError) -> Printed?
+    {
         (connection.user, connection.password) = (name, password)
-        let answer = try ask(connection) { client throws(ClientError) in
-            Printed(output: Array(try await client.signIn(user: name, password: password).utf8))
+        let client = try client(connection)
+        defer { blocking { await client.close() } }
+        switch client.token(for: EtcdLogin(user: name, password: password)) {
+        case .success(let token): connection.token = token
+        case .failure(let error) where error.isOutage && onOutage != nil: onOutage?(error)
+        case .failure(let error):
+            return Runner(client: client, style: connection.output == .json ? .json : .plain, write: writeAll).printed(error)
         }
-        guard answer.code == .done else { return answer }
-        connection.token = String(decoding: answer.output, as: UTF8.self)
         return nil
+    }
+}
+
+extension Client {
+    /// Blocks until the sign-in has ended.
+    nonisolated func token(for login: EtcdLogin) -> Result<String, ClientError> {
+        blocking {
+            do throws(ClientError) { return .success(try await self.signIn(user: login.user, password: login.password)) } catch {
+                return .failure(error)
+            }
+        }
     }
 }
 

@@ -2,15 +2,23 @@ import Base
 import Client
 import Consensus
 import Console
+import GRPC
+import Health
 import Wire
 
-/// Picks the verdict that counts among the members' own, as the dashboard does, and prints it.
+/// Picks the verdict that counts among the members' own, as the dashboard does, and prints it with their causes and remedies.
 struct HealthReport {
     var verdict: ClusterHealth
+    /// The finding on rivals that the verdict repeats.
+    let quotedRivals: String?
     private let reports: [MemberReport]
     private let hasRival: Bool
+    private let remedies: [Advice]
 
-    init(_ reports: [MemberReport]) {
+    private static let briefLength = 60
+
+    /// `signInFailure`: the cluster could not commit this client's sign-in.
+    init(_ reports: [MemberReport], signInFailure: ClientError? = nil) {
         self.reports = reports
         var statuses = reports.compactMap(\.status)
         // The two clusters may be unable to reach each other.
@@ -24,8 +32,16 @@ struct HealthReport {
             statuses[own].health = nil
         }
         hasRival = statuses.contains { !$0.rivals.isEmpty }
-        let verdicts = statuses.map { (health: $0.health ?? Self.verdict(onBehalfOf: $0, reports), term: $0.term) }
-        verdict = verdicts.max { ($0.health.priority, $0.term) < ($1.health.priority, $1.term) }?.health ?? Self.withoutAnswers(reports)
+        remedies = Remedies.chosen(among: reports)
+        let verdicts = statuses.map { (health: $0.health ?? Self.verdict(onBehalfOf: $0, reports), term: $0.term, rivals: $0.rivals) }
+        let best = verdicts.max { ($0.health.priority, $0.term) < ($1.health.priority, $1.term) }
+        quotedRivals = best?.rivals
+        verdict = best?.health ?? Self.withoutStatus(reports, signInFailure, hasRemedy: !remedies.isEmpty)
+        verdict.correct(forRunning: reports.filter { $0.presence != .unreachable }.map(\.name))
+        if !remedies.isEmpty { verdict.yieldToRemedy() }
+        // The members whose addresses lead elsewhere may well be running.
+        let isMisdirected = reports.contains { $0.cause.contains(" answers at ") }
+        if !hasRival, isMisdirected { verdict.omitRecovery() }
     }
 
     var isUp: Bool { verdict.level == .healthy || verdict.level == .degraded }
@@ -36,24 +52,71 @@ struct HealthReport {
         return reports.allSatisfy { $0.presence == .unreachable } ? .noAnswer : .clusterError
     }
 
+    // MARK: Printing
+
     /// Only the leader compares clocks, and a lossy link may be known to just one of its ends. So every member's warnings count.
     private var reason: String {
         reports.compactMap(\.status).flatMap(\.warnings).reduce(verdict.reason) { $0.contains($1) ? $0 : "\($0); \($1)" }
     }
 
-    var lines: [String] {
+    /// Beside a working quorum, it leaves out an earlier release's advice to force a new cluster.
+    func cause(of report: MemberReport) -> String {
+        guard isUp, let advice = report.cause.firstRange(of: ". Start them with their data") else { return report.cause }
+        return String(report.cause[..<advice.lowerBound])
+    }
+
+    /// Of the members that run and do not serve. Those that say the same share an element.
+    private var causes: [(members: [String], text: String)] {
+        let all = reports.filter { $0.presence == .notServing || $0.status?.obstacle.isEmpty == false }.map { ($0.label, cause(of: $0)) }
+        let texts = all.map(\.1).reduce(into: [String]()) { if !$0.contains($1) { $0.append($1) } }
+        return texts.map { text in (all.filter { $0.1 == text }.map(\.0), text) }
+    }
+
+    /// The verdict's own lines are not wrapped, because scripts read them.
+    func lines(width: Int = min(100, terminalWidth(otherwise: 100))) -> [String] {
         var lines = ["\(verdict.level.name): \(reason)", verdict.advice]
         let unseen = reports.filter { $0.presence == .unreachable }.map(\.label)
         if verdict.level == .healthy, !unseen.isEmpty { lines.append("This client cannot reach \(unseen.joined(separator: ", ")).") }
-        return lines.map { Quoting.oneLine(Bytes(utf8: $0)) }
+        // Without any status, the reason lists the short causes already.
+        let hasStatus = reports.contains(where: \.hasAnswered)
+        let untold = causes.filter { hasStatus || $0.text.count > Self.briefLength }.map {
+            "\($0.members.joined(separator: ", ")): \($0.text)"
+        }
+        let paragraphs = (untold.isEmpty ? [] : [untold]) + remedies.map { ["\($0)"] }
+        return lines.map(Self.shown) + paragraphs.flatMap { [""] + $0.flatMap { Self.wrapped(Self.shown($0), to: width) } }
     }
 
     var json: JSONText {
-        .of([
+        var fields: [(String, any JSONValue)] = [
             ("level", verdict.level.name), ("title", verdict.title), ("reason", reason), ("advice", verdict.advice),
             ("rival", hasRival),
-        ])
+        ]
+        if !causes.isEmpty { fields.append(("causes", causes.map { JSONText.of([("members", $0.members), ("text", $0.text)]) })) }
+        let remedies = remedies.map { JSONText.of([("cluster_id", "\($0.cluster)"), ("text", $0.text), ("codes", $0.codes)]) }
+        if !remedies.isEmpty { fields.append(("remedies", remedies)) }
+        return .of(fields)
     }
+
+    private static func shown(_ text: String) -> String { Quoting.oneLine(Bytes(utf8: text)) }
+
+    /// Lines after the first are indented. A word that is too long gets a line of its own.
+    private static func wrapped(_ text: String, to width: Int) -> [String] {
+        text.split(separator: " ").reduce(into: [String]()) { lines, word in
+            if let last = lines.last, last.count + 1 + word.count <= width {
+                lines[lines.count - 1] += " " + word
+            } else {
+                lines.append((lines.isEmpty ? "" : "  ") + word)
+            }
+        }
+    }
+
+    /// For a table or a list. `lines` has the whole cause of a member that runs.
+    static func brief(_ report: MemberReport) -> String {
+        guard report.presence == .notServing, report.cause.count > briefLength else { return report.cause }
+        return (wrapped(report.cause, to: briefLength).first ?? "").prefix(briefLength) + " …"
+    }
+
+    // MARK: Verdicts of this client
 
     /// Uses what this client reaches in place of what that member does.
     private static func verdict(onBehalfOf status: Wire.Status, _ reports: [MemberReport]) -> ClusterHealth {
@@ -66,27 +129,41 @@ struct HealthReport {
         return check.verdict
     }
 
-    private static func withoutAnswers(_ reports: [MemberReport]) -> ClusterHealth {
-        if reports.contains(where: { $0.presence == .wantsSignIn }) {
-            return ClusterHealth(
-                .unknown, title: "Sign-in required", reason: "the members report only to a user who has signed in",
-                advice: "Run swiftwater login, or pass --user or a user's certificate.")
-        }
-        let facts = reports.map { "\($0.label): \($0.problem ?? "")" }.joined(separator: "; ")
-        guard reports.contains(where: { $0.presence == .notServing }) else {
+    private static func withoutStatus(_ reports: [MemberReport], _ signInFailure: ClientError?, hasRemedy: Bool) -> ClusterHealth {
+        let facts = reports.map { "\($0.label): \(brief($0))" }.joined(separator: "; ")
+        guard reports.contains(where: { $0.presence != .unreachable }) else {
             return ClusterHealth(
                 .down, title: "No contact", reason: "no member answers (\(facts))",
                 advice: "Start the members, or check --endpoints, --ca and the network.")
         }
+        let step = hasRemedy ? "Follow the remedy." : "Start any missing members, and check the disks and logs of those that run."
+        if let signInFailure {
+            let effect = "Writes fail, and a sign-in is a write."
+            guard signInFailure.isDiskFull else {
+                return ClusterHealth(
+                    .down, title: "No majority", reason: "no quorum commits a sign-in (\(facts))", advice: "\(effect) \(step)")
+            }
+            return ClusterHealth(
+                .down, title: "Disk full", reason: "a sign-in fails for lack of disk space (\(facts))",
+                advice: "\(effect) Free disk space on the members.")
+        }
+        guard reports.contains(where: { $0.presence == .wantsSignIn }) else {
+            return ClusterHealth(.down, title: "Not serving", reason: "no member serves (\(facts))", advice: step)
+        }
         return ClusterHealth(
-            .down, title: "Not serving", reason: "no member serves (\(facts))",
-            advice: "Start any missing members, and read the logs of those that run.")
+            .unknown, title: "Sign-in required", reason: "the members report only to a user who has signed in",
+            advice: "Run swiftwater login, or pass --user or a user's certificate.")
     }
 }
 
-extension MemberReport {
-    var label: String { name.isEmpty ? "\(endpoint)" : name }
+extension ClientError {
+    /// The cluster could not commit a write, whatever the write was.
+    var isOutage: Bool {
+        switch kind {
+        case .noAnswer, .outcomeUnknown: true
+        default: isDiskFull
+        }
+    }
 
-    /// Why it gave no status.
-    var problem: String? { if case .failure(let error) = answer { error.brief } else { nil } }
+    fileprivate var isDiskFull: Bool { if case .rejected(let status) = kind { status.reason == .diskFull } else { false } }
 }

@@ -3,13 +3,15 @@ import Client
 import Consensus
 import Console
 import EventLoop
+import Health
 import Wire
 
 extension CommandReference {
     static let health = CommandReference(
         name: "health", chapter: .cluster, synopsis: ["[--each]"], summary: "say whether the cluster is healthy, degraded or down",
         details: [
-            "Prints the verdict, its reason and the next step. Waits up to --timeout for an election to end.",
+            "Prints the verdict, its reason and the next step, or the remedy that the members offer.",
+            "Waits up to --timeout for an election to end. A sign-in that the cluster cannot commit counts as down.",
             "Exits with 0 if healthy or degraded, 2 if down or beside a rival cluster, and 3 if no member answers.",
             "--each is etcdctl's endpoint health: it exits with 1 unless every endpoint serves a linearizable read.",
         ],
@@ -31,6 +33,7 @@ extension Runner {
     /// While this client waits for a frozen member, the others may notice it too. So they are asked again.
     func currentReports() async -> [MemberReport] {
         var reports = await client.statusOfAll()
+        if signInFailure != nil, !reports.contains(where: \.hasAnswered) { return await probed(reports) }
         guard reports.contains(where: { !$0.hasAnswered }) else { return reports }
         for place in reports.indices where reports[place].hasAnswered {
             let newer = await client.status(at: reports[place].endpoint)
@@ -39,21 +42,28 @@ extension Runner {
         return reports
     }
 
+    private func probed(_ reports: [MemberReport]) async -> [MemberReport] {
+        await withTaskGroup { group in
+            for (place, report) in reports.enumerated() { group.addTask { (place, await client.probed(report)) } }
+            return await group.reduce(into: reports) { $0[$1.0] = $1.1 }
+        }
+    }
+
     /// A member takes an election timeout to notice a lost quorum, so only a read proves that there is one.
     func health() async -> Printed {
         let reports = await currentReports()
-        var report = HealthReport(reports)
+        var report = HealthReport(reports, signInFailure: signInFailure)
         if reports.contains(where: \.hasAnswered) {
             var failure: ClientError?
             do { try await client.confirmQuorum() } catch { failure = error }
-            if failure != nil || !report.isUp { report = HealthReport(await currentReports()) }
+            if failure != nil || !report.isUp { report = HealthReport(await currentReports(), signInFailure: signInFailure) }
             if let failure, report.isUp {
                 report.verdict = ClusterHealth(
-                    .down, title: "Not serving", reason: "no member confirms a quorum (\(failure.brief))",
+                    .down, title: "Not serving", reason: "no member confirms a quorum (\(Advice.split(failure.brief).cause))",
                     advice: "Run swiftwater status, and read the leader's log.")
             }
         }
-        return Printed(lines: style == .json ? [report.json.text] : report.lines, code: report.exitCode)
+        return Printed(lines: style == .json ? [report.json.text] : report.lines(), code: report.exitCode)
     }
 
     /// With the output and the exit status of `etcdctl endpoint health`.

@@ -3,6 +3,7 @@ import TLS
 import Base
 import Client
 import Consensus
+import Health
 import Keyspace
 import Wire
 
@@ -15,15 +16,15 @@ package struct ClusterPrinter: Sendable {
     // MARK: status
 
     /// A row for each member: what it says of itself, or why it says nothing.
-    func status(_ reports: [MemberReport]) -> Printed {
-        let code = reports.contains(where: \.hasAnswered) ? ExitCode.done : .noAnswer
+    func status(_ reports: [MemberReport], signInFailure: ClientError? = nil) -> Printed {
+        let health = HealthReport(reports, signInFailure: signInFailure)
+        let code: ExitCode = reports.contains(where: \.hasAnswered) ? .done : signInFailure == nil ? .noAnswer : health.exitCode
         // Older members report neither their feature level nor their quota.
         let hasLevels = reports.contains { $0.status?.featureLevel ?? 0 > 0 }
         let upgrade = UpgradeState(reports.compactMap(\.status))
-        let health = HealthReport(reports)
         guard style != .json else {
             var fields: [(String, any JSONValue)] = [
-                ("members", reports.map { Self.json($0, lagMs: Self.lagMs(of: $0.name, in: reports)) })
+                ("members", reports.map { Self.json($0, cause: health.cause(of: $0), lagMs: Self.lagMs(of: $0.name, in: reports)) })
             ]
             if hasLevels { fields.append(("can_finalize", upgrade == .canBeFinalized)) }
             fields.append(("health", health.json))
@@ -45,13 +46,14 @@ package struct ClusterPrinter: Sendable {
                         "\(status.appliedIndex)", Durations.text(report.roundTrip),
                     ] + (hasLevels ? [Self.quotaUse(status)] : []),
                     note: Self.joined(lag, Self.note(on: name, in: reports) ?? status.certificateSecondsLeft.flatMap(Self.warning)))
-            case .failure(let failure):
-                table.add([name, "\(report.endpoint)"], note: Self.joined("\(report.presence.rawValue): \(failure.brief)", lag))
+            case .failure:
+                let cause = Self.shown(HealthReport.brief(report))
+                table.add([name, "\(report.endpoint)"], note: Self.joined("\(report.presence.rawValue): \(cause)", lag))
             }
         }
         let statuses = reports.compactMap(\.status)
-        let details = Self.alarmLines(statuses, beside: health.verdict) + upgrade.lines + Self.archiveLines(statuses)
-        return Printed(lines: table.lines + details + [""] + health.lines, code: code)
+        let details = Self.rivalLines(statuses, except: health.quotedRivals) + upgrade.lines + Self.archiveLines(statuses)
+        return Printed(lines: table.lines + details + [""] + health.lines(), code: code)
     }
 
     /// Of a learner, according to the newest leader.
@@ -62,12 +64,11 @@ package struct ClusterPrinter: Sendable {
 
     private static func joined(_ notes: String?...) -> String { notes.compactMap(\.self).joined(separator: "; ") }
 
-    /// What needs an operator. Members that say the same share a line.
-    private static func alarmLines(_ statuses: [Wire.Status], beside verdict: ClusterHealth) -> [String] {
-        let quoted = statuses.first { $0.health == verdict }?.rivals
-        let texts = (statuses.map(\.obstacle) + statuses.map(\.rivals)).filter { !$0.isEmpty && $0 != quoted }
+    /// The rivals that the verdict does not quote. Members that say the same share a line.
+    private static func rivalLines(_ statuses: [Wire.Status], except quoted: String?) -> [String] {
+        let texts = statuses.map(\.rivals).filter { !$0.isEmpty && $0 != quoted }
         return texts.enumerated().filter { texts.firstIndex(of: $1) == $0 }.flatMap { _, text in
-            let names = statuses.filter { [$0.obstacle, $0.rivals].contains(text) }.map(\.name).joined(separator: ", ")
+            let names = statuses.filter { $0.rivals == text }.map(\.name).joined(separator: ", ")
             return [""] + sentences("\(names): \(shown(text))")
         }
     }
@@ -126,11 +127,11 @@ package struct ClusterPrinter: Sendable {
         return "its disk lost entries up to \(loss.through)\(loss.isRestored ? " (since recovered)" : ""): check it"
     }
 
-    private static func json(_ report: MemberReport, lagMs: UInt64?) -> JSONText {
+    private static func json(_ report: MemberReport, cause: String, lagMs: UInt64?) -> JSONText {
         var members: [(String, any JSONValue)] = [("name", report.name), ("address", "\(report.endpoint)")]
         switch report.answer {
-        case .failure(let failure):
-            members += [("reachable", false), ("error", failure.brief), ("state", report.presence.rawValue)]
+        case .failure:
+            members += [("reachable", false), ("error", cause), ("state", report.presence.rawValue)]
         case .success(let status):
             members += [
                 ("reachable", true), ("role", role(status)), ("term", status.term), ("leader", status.leader),
@@ -149,7 +150,7 @@ package struct ClusterPrinter: Sendable {
             }
             if let left = status.certificateSecondsLeft { members.append(("certificate_seconds_left", left)) }
             if let archive = status.archive { members.append(("archive", json(archive))) }
-            if !status.obstacle.isEmpty { members.append(("obstacle", status.obstacle)) }
+            if !cause.isEmpty { members.append(("obstacle", cause)) }
             if !status.rivals.isEmpty { members.append(("rivals", status.rivals)) }
             if !status.slowMembers.isEmpty { members.append(("slow_members", status.slowMembers.map(json))) }
             if !status.wrongClocks.isEmpty { members.append(("wrong_clocks", status.wrongClocks.map(json))) }

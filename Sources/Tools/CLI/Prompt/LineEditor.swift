@@ -112,9 +112,9 @@ private func suspendProgram(_ editor: OpaquePointer?, _: Int32) -> UInt8 {
     return UInt8(CC_REDISPLAY)
 }
 
-/// How many characters a line of the terminal holds; 80 when nobody knows.
-func terminalWidth() -> Int {
+/// How many characters a line of the terminal holds.
+func terminalWidth(otherwise: Int = 80) -> Int {
     var size = winsize()
-    guard ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else { return 80 }
+    guard ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0 else { return otherwise }
     return Int(size.ws_col)
 }

@@ -2118,7 +2118,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__request_vote_response__descript
   (ProtobufCMessageInit) swiftwater__v1__request_vote_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__field_descriptors[15] =
+static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__field_descriptors[16] =
 {
   {
     "cluster",
@@ -2300,9 +2300,22 @@ static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__fi
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "cannot_commit",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesRequest, cannot_commit),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__append_entries_request__field_indices_by_name[] = {
   14,   /* field[14] = asks_for_probe */
+  15,   /* field[15] = cannot_commit */
   0,   /* field[0] = cluster */
   2,   /* field[2] = from */
   1,   /* field[1] = group */
@@ -2322,7 +2335,7 @@ static const ProtobufCIntRange swiftwater__v1__append_entries_request__number_ra
 {
   { 1, 0 },
   { 11, 9 },
-  { 0, 15 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descriptor =
 {
@@ -2332,7 +2345,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descrip
   "Swiftwater__V1__AppendEntriesRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__AppendEntriesRequest),
-  15,
+  16,
   swiftwater__v1__append_entries_request__field_descriptors,
   swiftwater__v1__append_entries_request__field_indices_by_name,
   2,  swiftwater__v1__append_entries_request__number_ranges,

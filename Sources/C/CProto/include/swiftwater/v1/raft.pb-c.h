@@ -326,6 +326,10 @@ struct  Swiftwater__V1__AppendEntriesRequest
    * Another follower cannot call the leader. The receiver should test whether its own large messages arrive.
    */
   protobuf_c_boolean asks_for_probe;
+  /*
+   * The leader refuses writes for lack of disk space, or has committed none for long. Only the receiver's verdict on health uses it.
+   */
+  protobuf_c_boolean cannot_commit;
   Swiftwater__V1__AppendEntriesRequest__AskedCase asked_case;
   union {
     uint64_t silence_ms;
@@ -333,7 +337,7 @@ struct  Swiftwater__V1__AppendEntriesRequest
 };
 #define SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__append_entries_request__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, NULL, 0, SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED__NOT_SET, {0} }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, NULL, 0, 0, SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED__NOT_SET, {0} }
 
 
 /*

@@ -1,0 +1,226 @@
+public import Base
+public import Consensus
+
+/// The rules for the verdict that `status`, `health` and the dashboard show. Each member applies them to what it knows, and the command
+/// line applies them on behalf of an older member.
+public struct HealthCheck: Sendable {
+    /// A leader knows most, but only a follower knows some of its own problems. The numbers travel, so they never change.
+    private enum Priority: UInt32 {
+        case removed = 10
+        case leaderless = 20
+        case leaderlessWithOwnProblem = 25
+        case follower = 30
+        case healthyLeader = 40
+        case ownProblem = 50
+        case leader = 60
+        case rival = 70
+    }
+
+    private let name: String
+    private let members: [Configuration.Member]
+    private let leader: String?
+    private let term: Term
+
+    /// By name. This member is listed only for its disk.
+    public var problems: [String: MemberProblem] = [:]
+    public var slowMembers: [(name: String, slowness: Slowness)] = []
+    public var isRemoved = false
+    /// It has reached no leader for longer than an election takes.
+    public var hasLostLeader = false
+    public var whyNotReady: String?
+    /// See `Raft.cannotCommit`.
+    public var cannotCommit = false
+    /// The leader has committed an entry of its term. Before that it confirms no read (dissertation 6.4).
+    public var leaderHasCommitted = true
+    public var servesLocalReads = true
+    public var hasUsers = false
+    public var isStoreFull = false
+    public var isMirror = false
+    public var hasLossyLink = false
+    /// Why its start does not let it serve.
+    public var obstacle: String?
+    public var rivals: String?
+    public var archive: (problem: String, lagMs: UInt64, intervalMs: UInt64)?
+    /// Findings that belong in the reason of any verdict.
+    public var warnings: [String] = []
+
+    /// The title of a condition that ends by itself.
+    public static let electing = "Electing"
+    private static let archivePatienceMs: UInt64 = 60_000
+
+    public init(of name: String, among members: [Configuration.Member], leader: String?, term: Term) {
+        self.name = name
+        self.members = members
+        self.leader = leader
+        self.term = term
+    }
+
+    public var verdict: ClusterHealth {
+        var verdict = condition
+        verdict.reason = ([verdict.reason] + warnings).joined(separator: "; ")
+        return verdict
+    }
+
+    private var condition: ClusterHealth {
+        let own = ownCluster
+        guard let rivals else { return own }
+        let advice = [
+            "Clients may reach either cluster and see different data.",
+            "Back up both before you choose: see \(ClusterHealth.recoveryManual).",
+        ]
+        return verdict(own.level == .down ? .down : .degraded, "Rival cluster", "\(name) reports that \(rivals)", advice, .rival)
+    }
+
+    private var ownCluster: ClusterHealth {
+        if isRemoved { return removed }
+        if !hasMajority { return withoutMajority }
+        if cannotCommit || lacksSpace { return withoutWrites }
+        return leaderHasCommitted ? withWrites : beforeFirstCommit
+    }
+
+    private var isLeader: Bool { leader == name }
+    private var voters: [String] { members.filter(\.isVoter).map(\.name) }
+    private var quorum: Int { voters.count / 2 + 1 }
+    private var hasEnoughVoters: Bool { voters.count(where: isConnected) >= quorum }
+    /// A follower cannot count the leader's other followers. Without a majority, the leader steps down (dissertation 6.2).
+    private var hasMajority: Bool { isLeader ? hasEnoughVoters : leader.map(isConnected) == true }
+    private var hasFullDisk: Bool { problems.values.contains(.diskFull) }
+
+    /// A leader takes no writes while its own disk is full.
+    private var lacksSpace: Bool {
+        guard isLeader, hasFullDisk else { return false }
+        return problems[name] == .diskFull || voters.count { isConnected($0) && problems[$0] != .diskFull } < quorum
+    }
+
+    private func isConnected(_ name: String) -> Bool { problems[name]?.isConnected ?? true }
+    private func names(with problem: MemberProblem?) -> [String] { members.map(\.name).filter { problems[$0] == problem }.sorted() }
+
+    // MARK: Down
+
+    private var removed: ClusterHealth {
+        verdict(.down, "Removed", "\(name) was removed from its cluster", ["Stop it, and ask a current member."], .removed)
+    }
+
+    private var withoutMajority: ClusterHealth {
+        let facts = ([attendance] + findings).joined(separator: "; ")
+        let localReads = servesLocalReads ? ["Local reads still work but may be stale."] : []
+        if hasEnoughVoters, !hasLostLeader, obstacle == nil {
+            let advice = ["Writes and consistent reads wait for the next leader."] + localReads + ["Check again in a few seconds."]
+            return verdict(.down, Self.electing, "no leader; \(facts)", advice, .leaderless)
+        }
+        let need = "\(quorum) of \(Self.count(voters.count, "voter"))"
+        var advice = ["Writes and consistent reads fail on \(name) until it reaches a leader, which takes \(need)."] + localReads
+        advice += signIns + (problems.isEmpty ? ["Check the members' disks and logs, and the network between them."] : steps)
+        // A voter that runs, or at whose address another process answers, is not known to be lost.
+        if voters.count(where: { problems[$0] != .unreachable }) < quorum {
+            advice.append("If a majority is lost for good, see \(ClusterHealth.recoveryManual).")
+        }
+        let priority: Priority = isLeader ? .leader : problems[name] == nil ? .leaderless : .leaderlessWithOwnProblem
+        return verdict(.down, "No majority", "no leader with a quorum; \(facts)", advice, priority)
+    }
+
+    private var beforeFirstCommit: ClusterHealth {
+        let facts = (["\(lead), but has committed nothing yet", attendance] + findings).joined(separator: "; ")
+        let advice = ["Writes and consistent reads wait for its first commit.", "Check again in a few seconds."]
+        return verdict(.down, Self.electing, facts, advice, isLeader ? .leader : .follower)
+    }
+
+    private var withoutWrites: ClusterHealth {
+        let leader = leader ?? ""
+        let facts = (["\(lead), but no write commits", attendance] + findings).joined(separator: "; ")
+        let service = leaderHasCommitted ? "Reads work through \(leader), but writes fail." : "Writes and consistent reads fail."
+        var advice = [service] + signIns + steps
+        if !isLeader {
+            advice.append("Ask \(leader), which knows the state of every member.")
+        } else if problems.isEmpty {
+            advice.append("Read the log of \(leader) for the cause.")
+        }
+        return verdict(.down, lacksSpace ? "Disk full" : "Writes stalled", facts, advice, isLeader ? .leader : .follower)
+    }
+
+    /// A sign-in is a write.
+    private var signIns: [String] { hasUsers ? ["Signing in with a password fails."] : [] }
+
+    // MARK: Up
+
+    private var withWrites: ClusterHealth {
+        let facts = ([lead, attendance] + findings).joined(separator: "; ")
+        let priority: Priority = isLeader ? .leader : .follower
+        if isStoreFull {
+            let limit = "Writes that grow the store fail until you delete keys or raise the quota."
+            return verdict(.degraded, "Store full", "\(facts); the store is at its quota", [service, limit] + steps, priority)
+        }
+        if !problems.isEmpty {
+            // A follower does not know how many of the other voters keep up.
+            let advice = [service] + (isLeader ? [margin] : []) + steps
+            return verdict(.degraded, hasFullDisk ? "Disk full" : "Degraded", facts, advice, priority)
+        }
+        if hasLossyLink {
+            let advice = ["Writes that need this link are slow or fail.", "Lower the MTU on both hosts, or repair the path between them."]
+            return verdict(.degraded, "Lossy link", lead, advice, isLeader ? .leader : .ownProblem)
+        }
+        if let (title, fact, advice) = lesserProblem { return verdict(.degraded, title, "\(lead); \(fact)", [service, advice], priority) }
+        if let cause = whyNotReady.map({ Advice.split($0).cause }) {
+            let advice = ["If this lasts, read the log of \(name)."]
+            return verdict(.degraded, "Degraded", "\(lead); \(name) is not ready: \(cause)", advice, .ownProblem)
+        }
+        guard isLeader else { return verdict(.healthy, "Healthy", "\(lead); \(name) follows it", [service], priority) }
+        return verdict(.healthy, "Healthy", facts, [service, margin], .healthyLeader)
+    }
+
+    private var service: String {
+        let route = problems.isEmpty ? "" : " through \(names(with: nil).listed)"
+        if isMirror { return "Reads work\(route). The store refuses writes while it mirrors another one." }
+        return "Reads and \(isStoreFull ? "deletes" : "writes") work\(route)."
+    }
+
+    private var lesserProblem: (title: String, fact: String, advice: String)? {
+        if !slowMembers.isEmpty {
+            let facts = slowMembers.map { "\($0.name) \($0.slowness.text)" }.listed
+            let quick = voters.count { voter in !slowMembers.contains { $0.name == voter } }
+            let effect = quick >= quorum ? "Writes are slow only if another voter fails." : "Writes wait for a slow voter."
+            return ("Slow member", facts, "\(effect) Check \(slowMembers.map(\.name).listed).")
+        }
+        guard isLeader, let archive else { return nil }
+        let isFailing = !archive.problem.isEmpty
+        let fact = isFailing ? "the archive reports: \(archive.problem)" : "the archive is \(archive.lagMs / 1_000) s behind"
+        if archive.lagMs > (isFailing ? 0 : Self.archivePatienceMs &+ archive.intervalMs) {
+            return ("Archive behind", fact, "A restore would lack the latest writes. Check the archive's storage.")
+        }
+        return isFailing ? ("Archive failing", fact, "Check the archive's storage.") : nil
+    }
+
+    private var margin: String {
+        let spare = voters.count { problems[$0] == nil } - quorum
+        return spare > 0 ? "The cluster can lose \(Self.count(spare, "voter"))." : "Losing a voter would cause an outage."
+    }
+
+    // MARK: Words
+
+    private var lead: String { "\(leader ?? "") leads in term \(term)" }
+
+    private var attendance: String {
+        let total = members.count
+        let responding = total - names(with: .unreachable).count
+        if responding < total { return "\(responding) of \(Self.count(total, "member")) responding" }
+        if !problems.isEmpty { return "\(total - problems.count) of \(Self.count(total, "member")) fully working" }
+        if total == 1 { return "it is the only member" }
+        return isLeader ? "all \(total) members responding" : "\(name) is connected to the others"
+    }
+
+    /// Each problem once, in the order of the members' names.
+    private var distinctProblems: [MemberProblem] {
+        members.map(\.name).sorted().compactMap { problems[$0] }.reduce([]) { $0.contains($1) ? $0 : $0 + [$1] }
+    }
+
+    private var findings: [String] { distinctProblems.map { $0.finding(about: names(with: $0)) } }
+    private var steps: [String] { distinctProblems.map { $0.step(for: names(with: $0)) } }
+
+    private func verdict(
+        _ level: ClusterHealth.Level, _ title: String, _ reason: String, _ advice: [String], _ priority: Priority
+    ) -> ClusterHealth {
+        ClusterHealth(level, title: title, reason: reason, advice: advice.joined(separator: " "), priority: priority.rawValue)
+    }
+
+    private static func count(_ number: Int, _ noun: String) -> String { "\(number) \(noun)\(number == 1 ? "" : "s")" }
+}

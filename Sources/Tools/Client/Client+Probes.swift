@@ -1,0 +1,52 @@
+import Base
+import EventLoop
+import TLS
+
+// A member's HTTP probes need no credentials, so they still answer when nobody can sign in.
+extension Client {
+    private static let mostProbeBytes = 64 << 10
+
+    /// Replaces a refusal or a silence by what the member's probes say.
+    package func probed(_ report: MemberReport) async -> MemberReport {
+        guard !report.hasAnswered, let readiness = await probe("/readyz", at: report.endpoint) else { return report }
+        let opening = "[-]linearizable_read failed: "
+        let whyNotReady = readiness.split(separator: "\n").first { $0.hasPrefix(opening) }.map { String($0.dropFirst(opening.count)) }
+        var reason = whyNotReady ?? "running"
+        if whyNotReady == nil, await probe("/health", at: report.endpoint)?.contains("ALARM NOSPACE") == true { reason = "out of space" }
+        var probed = report
+        probed.answer = .failure(ClientError(.noAnswer, attempts: [.init(endpoint: report.endpoint, reason: reason, count: 1)]))
+        probed.presence = whyNotReady == nil ? .wantsSignIn : .notServing
+        return probed
+    }
+
+    /// The whole response, which in HTTP/1.0 ends with the connection. Nil without one.
+    private func probe(_ path: String, at member: Endpoint) async -> String? {
+        let timeout = min(options.statusTimeout, options.timeout)
+        let response: [UInt8] = await withUnsafeContinuation { continuation in
+            TCPConnection.connect(to: member.host, port: member.port, on: loop, timeout: timeout) { [loop, options] result in
+                guard case .success(let tcp) = result else { return continuation.resume(returning: []) }
+                if let store = options.credentials {
+                    let filter = TLSFilter.client(store.current, to: member.host, after: nil, on: loop)
+                    filter.offer(protocol: "http/1.1")
+                    tcp.use(filter)
+                }
+                var received: [UInt8] = []
+                let timer = Timer(loop) { tcp.close() }
+                timer.start(at: loop.now + timeout)
+                tcp.onRead = { span in
+                    received += Bytes(copying: span).array
+                    if received.count > Self.mostProbeBytes { tcp.close() }
+                }
+                tcp.onClose = { _ in
+                    timer.close()
+                    continuation.resume(returning: received)
+                }
+                tcp.resumeReading()
+                tcp.write(gathering: [Bytes(utf8: "GET \(path) HTTP/1.0\r\n\r\n")])
+            }
+        }
+        // Another server at this address answers with another status.
+        let text = String(decoding: response, as: UTF8.self)
+        return text.hasPrefix("HTTP/1.") && [" 200", " 503"].contains(text.dropFirst(8).prefix(4)) ? text : nil
+    }
+}
