@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Health
 import Keyspace
 import Node
 import Replica
@@ -72,6 +73,8 @@ extension World {
         guard let member = service?.places[trial.subject] else { return }
         note(member.number, turningPoint: true, "is healed")
         service?.faults[trial.subject].forEach(end(fault:))
+        // Writes that were refused for lack of space do not wait, so a verdict may be good again before the next one commits.
+        if trial.conditions[trial.subject] == .fullDisk { oldestWriteAt = 0 }
         member.syncDelay = .zero
         member.processorDelay = .zero
         member.process?.otherMemory = 0
@@ -108,6 +111,7 @@ extension World {
             case .renewal: .lease(.keepAlive(Self.lease))
             case .write: .write(Command.single(.set(key: key, value: .data(Self.probeValue))).encode(), session: 0, sequence: 0)
             }
+        if kind == .write { noteWriteArrival() }
         // A write that is in the log has no deadline, so the client keeps its own.
         var isOpen = true
         let close = { [unowned self] (answer: Answer?) in
@@ -132,11 +136,13 @@ extension World {
 
     private func reviewReadiness() {
         later(.milliseconds(100)) { [unowned self] in reviewReadiness() }
+        checkVerdicts()
         for member in members {
             let isReady = member.process.map { $0.node.whyNotReady == nil } == true && !member.isPaused
-            if !isReady { service?.excusedAt[member.number - 1] = now }
+            let promisesReads = !isReady && member.isLeader && verdict(of: member)?.advice.hasPrefix("Reads") == true
+            if !isReady, !promisesReads { service?.excusedAt[member.number - 1] = now }
             guard let since = service?.excusedAt[member.number - 1], now > since + Self.longestReadyWithoutRead else { continue }
-            report("readiness", member, "says that it is ready, and has answered no read for 6 s")
+            report("readiness", member, "says that \(isReady ? "it is ready" : "reads work"), and has answered no read for 6 s")
         }
     }
 }

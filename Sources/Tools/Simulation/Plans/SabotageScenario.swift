@@ -152,6 +152,7 @@ extension Sabotage {
         case .stepsDownInVain: [.hungDisk, .hungDisk, .hungDisk]
         case .laggardSlowsWriters: [nil, .hungDiskAndShortOfMemory, nil]
         case .laggardStaysReady: [nil, .slowDisk, nil]
+        case .stallUnnoticed: [nil, .hungDisk, .hungDisk]
         default: nil
         }
     }

@@ -25,6 +25,7 @@ extension World {
     func follow(_ ailment: Ailment) {
         guard !isCalm else { return cure() }
         queue.add(.ailment, at: now + 250_000_000)
+        checkVerdicts()
         guard let leader = members.first(where: { $0.last.role == .leader }) else { return }
         guard let sick = patient.member else { return begin(ailment, under: leader) }
         let elapsed = Interval(nanoseconds: now - Ailment.onset)

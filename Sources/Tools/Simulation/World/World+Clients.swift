@@ -66,6 +66,7 @@ extension World {
         let deadline = member.clock.instant(at: now) + plan.workload.patience.upperBound
         let body: Request.Body
         if clients.pending[number].isWrite {
+            noteWriteArrival()
             let data = command.encode()
             if command.isUnique { oracle.operations[Oracle.digest(of: data)] = Int32(number) }
             // A client has one operation at a time: what came before this one is answered, or given up.

@@ -20,6 +20,10 @@ final class World: Fleet {
     var committedInStorm = 0
     /// When the latest entry was committed.
     var lastCommitAt: UInt64 = 0
+    /// When the first write after that commit reached a member. An earlier time means that no write waits.
+    var oldestWriteAt: UInt64 = 0
+    /// By member: when `checkVerdicts` last found it frozen.
+    var frozenAt: [Int: UInt64] = [:]
     /// Until then leases prove nothing: a clock has leapt.
     var leaptUntil: UInt64 = 0
     /// By how much clocks have leapt, all together.
