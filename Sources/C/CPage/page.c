@@ -99,6 +99,9 @@ static const page_file files[] = {
     {"relay.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/relay.js"
     , 0}},
+    {"remedy.js", (const unsigned char[]){
+#embed "../../API/Dashboard/page/remedy.js"
+    , 0}},
     {"ring.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/ring.js"
     , 0}},

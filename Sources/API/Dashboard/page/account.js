@@ -19,6 +19,9 @@ async function otherHosts() {
   return [...byHost.values()];
 }
 
+// Why a member that runs does not serve; null for any other response.
+const refusalIn = async (answer) => (answer?.status === 503 ? (await answer.json().catch(() => null))?.message ?? null : null);
+
 function signIn() {
   const form = $('#sign-in');
   document.body.classList.add('signed-out');
@@ -42,11 +45,14 @@ async function signOut() {
   location.reload();
 }
 
-// Waits until somebody is signed in, where that is needed. Gives what the page may show to them.
-export async function enter() {
+// Waits until somebody is signed in, where that is needed. Gives what the page may show to them. Meanwhile `refused` gets the
+// reason why the member does not serve.
+export async function enter(refused) {
   for (;;) {
     const answer = await fetch(`${HOME}/v1/auth/whoami`).catch(() => null);
     if (answer?.ok) return welcome(await answer.json());
+    const refusal = await refusalIn(answer);
+    if (refusal) refused(refusal);
     if (relay && answer?.status === 401) text($('#summary'), 'The cluster does not accept the credentials of swiftwater dashboard. Restart that command.');
     await (answer?.status === 401 && !relay ? signIn() : new Promise((resolve) => { setTimeout(resolve, RETRY_MS); }));
   }
@@ -63,7 +69,9 @@ function welcome({ enabled, user, roles, administers, permissions }) {
   return { administers, readsAll, isRoot: !enabled || roles.includes('root'), roots: readsAll ? [''] : [...new Set(prefixes)] };
 }
 
-// When a stream has ended: the token may have.
+// When a stream has ended: the token may have. Gives the reason if the member does not serve.
 export async function leaveIfSignedOut() {
-  if ((await fetch(`${HOME}/v1/auth/whoami`).catch(() => null))?.status === 401) location.reload();
+  const answer = await fetch(`${HOME}/v1/auth/whoami`).catch(() => null);
+  if (answer?.status === 401) location.reload();
+  return refusalIn(answer);
 }

@@ -6,7 +6,7 @@ import { ClusterView } from './cluster.js';
 import { ConsoleView } from './console.js';
 import { $, attribute, moment, text } from './dom.js';
 import { API, Feed, takeToken } from './feed.js';
-import { Health } from './health.js';
+import { Health, notServing } from './health.js';
 import { History } from './history.js';
 import { KeysView } from './keys.js';
 import { LabView } from './lab.js';
@@ -15,6 +15,7 @@ import { Load } from './load.js';
 import { LogView } from './log.js';
 import { MembersView } from './members.js';
 import { relay } from './relay.js';
+import { chooseRemedies, drawRemedies } from './remedy.js';
 import { route } from './route.js';
 import { Story } from './story.js';
 import { TopView } from './top.js';
@@ -24,7 +25,7 @@ import { UsersView } from './users.js';
 const DRAW_MS = 100;
 const FRAME_MS = 30;
 
-const may = await enter();
+const may = await enter((message) => drawHealth({ ...notServing(message), remedies: chooseRemedies([{ message }]) }));
 const history = new History();
 const story = new Story();
 const feed = new Feed(history, story, leaveIfSignedOut, recall);
@@ -84,13 +85,14 @@ async function recall(name, since) {
   if (samples) setTimeout(async () => load.recall(name, await feed.recall(name, 'samples')), samples.period_ms + 1_000);
 }
 
-function drawHealth({ tone, level = '', title, summary, advice, time }) {
+function drawHealth({ tone, level = '', title, summary, advice, remedies }, when = '') {
   for (const node of [$('#health'), $('#condition')]) attribute(node, 'data-tone', tone);
   text($('#level'), title.toLowerCase() === level ? '' : level);
   text($('#health h2'), title);
-  text($('#condition'), clock.isNow ? title : `${title} at ${moment(time)}`);
+  text($('#condition'), title + when);
   text($('#summary'), summary);
   text($('#advice'), advice);
+  drawRemedies(remedies);
 }
 
 function frame(now) {
@@ -103,7 +105,7 @@ function frame(now) {
     drawnAt = now;
     const health = new Health(history, clock.time);
     story.observe(clock.isNow ? health : new Health(history, clock.now));
-    drawHealth(health);
+    drawHealth(health, clock.isNow ? '' : ` at ${moment(health.time)}`);
     views[chosen].draw?.(health);
   }
   views[chosen].animate?.(clock.time);

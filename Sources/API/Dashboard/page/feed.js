@@ -30,8 +30,8 @@ export const pageOf = ({ name, http_address: address }) => (relay ? relayed(name
 export const SHOWN = { withCredentials: true };
 
 export class Feed {
-  // `lost` is called when the stream of the member ends that served the page. `found` gets the name of each member whose stream opens, and
-  // the time when the page last heard it.
+  // `lost` is called when the stream of the member ends that served the page, and gives that member's refusal. `found` gets the name of
+  // each member whose stream opens, and the time when the page last heard it.
   constructor(history, story, lost, found) {
     Object.assign(this, { history, story, lost, found });
     this.sources = new Map(); // by origin
@@ -75,6 +75,7 @@ export class Feed {
         return;
       }
       this.origins.set(state.name, origin);
+      if (name === null && origin === HOME) this.history.refusals.add({ time: now, message: null });
       if (name === null) this.found(state.name, this.heard.get(state.name) ?? 0);
       name = state.name;
       this.heard.set(name, now);
@@ -92,7 +93,7 @@ export class Feed {
     source.addEventListener('error', () => {
       source.close();
       if (name) this.silence(name);
-      if (origin === HOME) this.lost();
+      if (origin === HOME) this.lost().then((message) => this.history.refusals.add({ time: Date.now(), message: this.isHomeHeard ? null : message }));
       else if (expected) this.checkSignIn(origin, expected);
       setTimeout(() => {
         if (this.sources.get(origin) !== source) return;
@@ -134,6 +135,7 @@ export class Feed {
   }
 
   state(name) { return this.history.record(name, Infinity).state; }
+  get isHomeHeard() { return this.reachable.some((name) => this.origins.get(name) === HOME); }
   isHeard(name) { return this.state(name) !== null; }
 
   // The origins of the members that know a leader; if none does, of all that answer.

@@ -2,6 +2,7 @@
 // one that counts, and adds what it alone can see.
 
 import { listed } from './dom.js';
+import { causeIn, chooseRemedies, correctAdvice } from './remedy.js';
 
 // The streams of the other members get this long to open.
 const CONNECTING_MS = 1_500;
@@ -14,6 +15,9 @@ const TONES = { healthy: 'good', degraded: 'warn', down: 'bad', Electing: 'warn'
 
 const names = (members) => listed(members.map(({ name }) => name));
 const say = (members, one, many) => `${names(members)} ${members.length === 1 ? one : many}`;
+
+// The verdict while the member that served the page refuses it, and no other member is heard.
+export const notServing = (message) => ({ tone: 'bad', title: 'Not serving', summary: `${location.host}: ${causeIn(message)}`, advice: '' });
 
 export class Health {
   constructor(history, time) {
@@ -33,6 +37,10 @@ export class Health {
     for (const member of this.members) member.isCutOff = this.isCutOff(member);
     for (const member of this.members) [member.role, member.tone] = this.role(member);
     this.orderedCuts = history.cuts.at(time)?.pairs ?? [];
+    this.refusal = history.refusals.at(time)?.message;
+    this.remedies = chooseRemedies(
+      [...this.answering.map(({ name, state }) => ({ name, message: state.remedy })), { name: location.host, message: this.refusal }],
+      this.answering.filter(({ state }) => state.leader).map(({ state }) => state.cluster_id));
     Object.assign(this, this.verdict());
   }
 
@@ -93,6 +101,7 @@ export class Health {
   // `title` names the condition, `summary` gives the facts, `advice` says what still works and what to do.
   verdict() {
     if (this.isUnrecorded) return { tone: 'idle', title: 'Not recorded', summary: 'Recording was paused while this tab was hidden', advice: '' };
+    if (this.refusal && !this.answering.length) return notServing(this.refusal);
     if (this.isConnecting) return { tone: 'idle', title: 'Connecting', summary: 'Connecting to the cluster …', advice: '' };
     if (!this.answering.length) {
       return { tone: 'bad', level: 'down', title: 'No contact', summary: 'No member is responding', advice: 'Either the cluster is down or this browser cannot reach it.' };
@@ -100,7 +109,8 @@ export class Health {
     const [best] = this.answering.map(({ state }) => state).filter(({ health }) => health)
       .sort((a, b) => b.health.priority - a.health.priority || b.term - a.term);
     if (!best) return { tone: 'idle', title: 'No verdict', summary: 'The members that respond run an older version', advice: 'Run swiftwater health.' };
-    const { level, title, reason: summary, advice } = best.health;
+    const { level, title, reason: summary } = best.health;
+    const advice = correctAdvice(best.health, this.answering.map(({ name }) => name), this.remedies.length > 0);
     const verdict = { tone: TONES[title] ?? TONES[level] ?? 'idle', level, title, summary, advice };
     const cutOff = this.members.filter(({ isCutOff }) => isCutOff);
     if (title === 'Degraded' && cutOff.length) {

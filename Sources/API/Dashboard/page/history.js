@@ -64,6 +64,7 @@ export class History {
     this.tracks = new Map();
     this.cuts = new Timeline(1_000); // links that the laboratory has cut
     this.listening = new Timeline(100); // a hidden tab does not listen
+    this.refusals = new Timeline(1_000); // why the member that served the page does not serve
     this.wantSignIn = new Set(); // members that refuse this browser
     this.began = null;
   }
