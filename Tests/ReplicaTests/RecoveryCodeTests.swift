@@ -15,7 +15,9 @@ private let modes = BootstrapMode.allCases
 @Suite("Which recovery codes are offered, and when a member obeys one")
 struct RecoveryCodeTests {
     /// n1 of five voters, with the first code that it offers.
-    private func scene(_ form: DataSummary.Form, _ mode: BootstrapMode, _ arrange: (inout StartScene) -> Void = { _ in }) throws -> StartScene {
+    private func scene(_ form: DataSummary.Form, _ mode: BootstrapMode, _ arrange: (inout StartScene) -> Void = { _ in }) throws
+        -> StartScene
+    {
         var scene = StartScene(mode, listing: 5)
         scene.form = form
         scene.voters = Array(1...5)
@@ -73,7 +75,9 @@ struct RecoveryCodeTests {
         #expect(try remedies { $0.failures = [2: .starting] } == [.wait(.busy(["n2"]))])
         #expect(try remedies { addFellow(2, through: 1, to: &$0, busy: .repairing) } == [.wait(.busy(["n2"]))])
         #expect(try remedies { $0.refusing = [2, 3] } == [.wait(.certificates(["n2", "n3"]))])
-        #expect(try remedies { $0.add([2], in: 1, of: Array(1...5), .leaderless) { $0.features.sources = .archive } }.last == .wait(.archiveReader("n2")))
+        #expect(
+            try remedies { $0.add([2], in: 1, of: Array(1...5), .leaderless) { $0.features.sources = .archive } }.last
+                == .wait(.archiveReader("n2")))
         #expect(try remedies { for number in 2...3 { addFellow(number, through: 2, to: &$0) } } == [.start(["n4", "n5"], areListed: true)])
     }
 
@@ -138,6 +142,20 @@ struct RecoveryCodeTests {
         scene.answers = [:]
         #expect(try scene.outcome() == "superseded" && scene.remedies == [.unset(code)])
         scene.settings.choice.code = "\(FollowCode(1, replacing: 7))"
+        #expect(try scene.outcome() == "run")
+    }
+
+    @Test("The code of an older backup holds and moves the members of a cluster that was recovered since", arguments: modes)
+    func olderBackup(mode: BootstrapMode) throws {
+        var scene = try scene(.intact, mode)
+        scene.settings.choice.code = "\(FollowCode(2, replacing: 7))"
+        scene.add([2], in: 2, of: [2], .leaderless, telling: StartScene.rival(of: 7, hasWrites: false))
+        #expect(try scene.outcome() == "superseded")
+        scene.add([2], in: 2, of: [2], telling: StartScene.rival(of: 7, hasWrites: false))
+        #expect(try scene.outcome() == "follow")
+        // This cluster has been active since, so the code is stale.
+        scene.facts.record = StartRecord(cluster: 1)
+        scene.facts.record?.activeMs = 501
         #expect(try scene.outcome() == "run")
     }
 

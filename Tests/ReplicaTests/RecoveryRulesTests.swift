@@ -201,9 +201,13 @@ struct RecoveryRulesTests {
         var scene = scene(form, mode, voters: 5) {
             $0.add([2], in: 1, of: [1, 2, 3, 4, 5], .leaderless) { $0.features.copy = copy(through: 5) }
         }
-        (scene.lasting, scene.settings.archive, scene.archived, scene.settings.choice.deployment) = (4, "url", archive(through: 4), .variables)
+        (scene.lasting, scene.settings.archive, scene.archived, scene.settings.choice.deployment) = (
+            4, "url", archive(through: 4), .variables
+        )
         #expect(try scene.outcome() == "run")
-        let phrases = ["Start n3, n4, n5", "restart n2 with SWIFTWATER_RECOVERY_CHOICE=rebuild-", "revision 105 (entry 5 of term 1, 1970-01-02"]
+        let phrases = [
+            "Start n3, n4, n5", "restart n2 with SWIFTWATER_RECOVERY_CHOICE=rebuild-", "revision 105 (entry 5 of term 1, 1970-01-02",
+        ]
         let places = phrases.compactMap { scene.obstacle.firstRange(of: $0)?.lowerBound }
         #expect(places.count == phrases.count && places == places.sorted() && !scene.obstacle.contains("force"), "\(scene.obstacle)")
         guard form != .etcd else { return }

@@ -22,7 +22,7 @@ struct Seeker {
         )
         let address = all.first { $0.name == name }?.address ?? HostPort(host: name, port: 1)
         let place = StartPlace(listen: address, address: address, isAdvertised: false, Advertisement(token: token))
-        search = ClusterSearch(Identity(member: id, name: name), at: place, settings, now: .zero)
+        search = ClusterSearch(Identity(member: id, name: name), at: place, settings, destination: nil, now: .zero)
     }
 
     var hello: Hello { search.hello(to: 0) }

@@ -37,6 +37,14 @@ struct HelloFeatureTests {
         #expect(HelloFeatures(strings: ["copy=a,2,7,ff,b,1,0"]).copy == copy)
     }
 
+    @Test("The strings of a recovery are written as they were read")
+    func recovery() {
+        let strings = ["takes=busy", "busy=damaged", "sources=archive", "role=learner,3", "admission=administrator"]
+        let features = HelloFeatures(strings: strings)
+        #expect(features.strings == strings && features.unknown.isEmpty && features.role == .init(isLearner: true, priority: 3))
+        #expect(HelloFeatures(strings: ["busy=later"]).busy == .loading)
+    }
+
     @Test("Unknown and malformed strings survive, and the first of two counts")
     func unknown() {
         let odd = ["later", "later=1", "layout=other", "quota=x", "etcd-zz=1,1,1", "etcd-1=0,1,1,1", "auto=", "="]

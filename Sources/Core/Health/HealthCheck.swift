@@ -65,7 +65,7 @@ public struct HealthCheck: Sendable {
         let own = ownCluster
         guard let rivals else { return own }
         let advice = [
-            "Clients may reach either cluster and see different data.",
+            "If both clusters serve, their clients see different data.",
             "Back up both before you choose: see \(ClusterHealth.recoveryManual).",
         ]
         return verdict(own.level == .down ? .down : .degraded, "Rival cluster", "\(name) reports that \(rivals)", advice, .rival)

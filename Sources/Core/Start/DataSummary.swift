@@ -1,6 +1,5 @@
 import Base
 public import Consensus
-import Keyspace
 import LogFormat
 public import Node
 import Replica
@@ -57,7 +56,7 @@ public struct DataSummary: Sendable {
         isLeader = node.replica.role == .leader
         isRemoved = node.replica.isRemoved
         hasHadPlace = node.hasHadPlace
-        hasUsers = node.replica.auth.isOn
+        hasUsers = node.replica.isAuthOn
         isSettled = isLed && !node.replica.isWarmingUp && node.replica.configuration[node.replica.id] != nil
         hasFreshWrite = isLed && node.replica.lastWrite.term == node.replica.term
         isAheadOfDisk = node.replica.appliedIndex > node.replica.durableIndex

@@ -20,6 +20,8 @@ public final class TLSFilter: ByteFilter {
     public private(set) var peer: Certificate?
     /// False where a server answers HTTP/1.1 alone.
     public var speaksHTTP2 = true
+    /// TLS has ended the connection, for example because of a certificate.
+    public private(set) var hasComplained = false
     /// Whether the peer may speak without TLS, and does.
     public private(set) var isPlain = false
 
@@ -222,7 +224,7 @@ public final class TLSFilter: ByteFilter {
         // An alert tells the peer what is wrong.
         let reason = result == 1 ? nil : complaint(about: result, first)
         flush()
-        if let reason { throw FilterFailure(reason) }
+        if let reason { throw failure(reason) }
         if isServer, isHalfSent, halfSentNumber == nil { waitForRest() }
         guard result == 1 else { return }
         isReady = true
@@ -310,7 +312,7 @@ public final class TLSFilter: ByteFilter {
                 hasEnded = true
             } else if let reason = complaint(about: result, nil) {
                 flush()
-                throw FilterFailure(reason)
+                throw failure(reason)
             }
             break
         }
@@ -320,13 +322,10 @@ public final class TLSFilter: ByteFilter {
     // Both include the phrase that etcd's operators search their logs for.
     private static let notAllowed = "its certificate has none of the allowed names (client certificate authentication failed)"
     private static let rejected = "it rejected our certificate (remote error: tls: bad certificate)"
-    private static let notAccepted = "its certificate is not accepted: "
-    private static let fails = "TLS fails: "
-    private static let notSpoken = "it does not speak TLS"
 
-    /// Whether a connection that ended for this reason was ended by TLS. The peer was running then.
-    public static func isComplaint(_ reason: String) -> Bool {
-        [notAllowed, rejected, notAccepted, fails, notSpoken].contains(where: reason.hasPrefix)
+    private func failure(_ reason: String) -> FilterFailure {
+        hasComplained = true
+        return FilterFailure(reason)
     }
 
     /// Nil: it only waits for more.
@@ -344,14 +343,14 @@ public final class TLSFilter: ByteFilter {
             let reason = String(cString: X509_verify_cert_error_string(verdict))
             count(reason)
             if verdict == Int(X509_V_ERR_CERT_REJECTED) { return Self.notAllowed }
-            return Self.notAccepted + reason
+            return "its certificate is not accepted: \(reason)"
         }
         let isRejected = ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_SSLV3_ALERT_BAD_CERTIFICATE
         let complaint = TLSFailure.lastComplaint
         let speaksTLS = first.map { (20...23).contains($0) } ?? true
         count(speaksTLS ? "protocol" : "plain text")
         if isRejected { return Self.rejected }
-        return speaksTLS ? Self.fails + complaint : Self.notSpoken
+        return speaksTLS ? "TLS fails: \(complaint)" : "it does not speak TLS"
     }
 
     // MARK: To the wire

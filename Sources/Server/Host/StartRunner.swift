@@ -148,13 +148,11 @@ package final class StartRunner: @unchecked Sendable {
     }
 
     private func greet(_ call: StartCall, with hello: Hello) {
-        let options = setup.options
         let faults = setup.faults
         let silence = StartEvent.answered(call, .failure(CallFailure("no answer", isUndone: true)))
         guard faults?.admits(.hello, to: call.name) ?? true else { return OneShot(loop).start(after: .zero) { self.step(silence) } }
-        OneCall.make(on: loop, to: call.endpoint, by: options, .hello, Wire.Codec().encode(hello), timeout: options.peerTimeouts.answer) {
-            [self] result in
-            step(faults?.hears(call.name) ?? true ? .answered(call, result.hello) : silence)
+        OneCall.greet(hello, on: loop, at: call.endpoint, by: setup.options) { [self] answer in
+            step(faults?.hears(call.name) ?? true ? .answered(call, answer) : silence)
         }
     }
 

@@ -3,15 +3,15 @@ import Consensus
 import EventLoop
 import GRPC
 import Node
-import TLS
 import Wire
 
 /// A call to an address that may never be called again: over a connection that is made for it, and closed with its answer.
 package enum OneCall {
+    @discardableResult
     package static func make(
         on loop: Loop, to address: String, named name: String? = nil, by member: MemberOptions, token: String? = nil, _ path: MethodPath,
         _ message: Bytes, metadata: Metadata = Metadata(), timeout: Interval, completion: @escaping (UnaryResult) -> Void
-    ) {
+    ) -> Channel {
         var route = member.route(toPeerAt: address, named: name, on: loop)
         route.options.connectTimeout = min(route.options.connectTimeout, timeout)
         route.options.maxMessageBytes = Peers.maxMessageBytes
@@ -22,6 +22,22 @@ package enum OneCall {
         channel.unary(path, message: message, timeout: timeout, metadata: metadata) { result in
             channel.close()
             completion(result)
+        }
+        return channel
+    }
+
+    static func greet(
+        _ hello: Hello, on loop: Loop, at address: String, by member: MemberOptions,
+        completion: @escaping (Result<Hello, CallFailure>) -> Void
+    ) {
+        var channel: Channel?
+        channel = make(on: loop, to: address, by: member, .hello, Wire.Codec().encode(hello), timeout: member.peerTimeouts.answer) {
+            result in
+            let answer = result.hello
+            let isOfTLS = channel.take()?.hasFailedInTLS ?? false
+            guard case .failure(var failure) = answer else { return completion(answer) }
+            failure.isOfTLS = isOfTLS
+            completion(.failure(failure))
         }
     }
 
@@ -42,9 +58,8 @@ extension UnaryResult {
     /// Another member's answer, or why there is none.
     package func decoded<Answer>(_ decode: (RawSpan) throws(Wire.DecodeFailure) -> Answer) -> Result<Answer, CallFailure> {
         guard status.isOK else {
-            var failure = CallFailure(status.message, isUndone: neverSent || trailers[Metadata.notAppliedName] == "1", cause: status.reason)
-            failure.isOfTLS = TLSFilter.isComplaint(status.message)
-            return .failure(failure)
+            return .failure(
+                CallFailure(status.message, isUndone: neverSent || trailers[Metadata.notAppliedName] == "1", cause: status.reason))
         }
         do throws(Wire.DecodeFailure) {
             return .success(try message.withSpan { span throws(Wire.DecodeFailure) in try decode(span) })

@@ -6,7 +6,6 @@ import LogFormat
 import Logging
 import Node
 import Replica
-import TLS
 import Wire
 
 /// A connection to another member: a stream of AppendEntries, and single calls beside it. Nothing is repeated here: what gets lost,
@@ -43,8 +42,7 @@ final class PeerConnection {
         peers.engine.input.heard.removeAll { if case .streamEnded(id, _) = $0 { true } else { false } }
         peers.engine.input.heard.append(.disconnected(id))
         guard state == .transientFailure else { return }
-        let failure = channel.lastFailure
-        peers.engine.input.heard.append(.connectFailed(id, tlsFailure: TLSFilter.isComplaint(failure) ? failure : nil))
+        peers.engine.input.heard.append(.connectFailed(id, tlsFailure: channel.hasFailedInTLS ? channel.lastFailure : nil))
     }
 
     func close() {

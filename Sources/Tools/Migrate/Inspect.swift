@@ -71,7 +71,7 @@ extension InspectArguments: Tool {
         }
         return """
             this is the only member of its cluster: keep this directory, it is the only copy. The member starts if every entry is intact, \
-            and otherwise lists the lost entries. In that case, run 'swiftwater restore' on a backup or on this directory \
+            and otherwise lists the lost entries. It then offers a rebuild; or run 'swiftwater restore' on a backup \
             (docs/operate/recovery.md)
             """
     }

@@ -99,6 +99,8 @@ struct FirstMember {
         if !auth.users.isEmpty {
             remarks.append("authentication is \(auth.isOn ? "on" : "off"); users: \(auth.users.count), roles: \(auth.roles.count)")
         }
+        let preparation = source.cluster == 0 ? "move the others' data aside" : "keep the settings"
+        let following = "or \(preparation), and start \(name) and then the others with --recovery-choice \(restoring.followCode)"
         let next = followed.map { auth.isOn ? "\($0) --etcd-user root" : $0 }.map {
             [
                 "follow etcd: swiftwater --endpoints \(address) mirror --from-etcd \($0)",
@@ -111,7 +113,7 @@ struct FirstMember {
                 "",
                 "start it:    swiftwaterd --name \(restoring.name) --data-dir \(directory) --listen \(restoring.address)",
                 "add others:  swiftwaterd --name NAME --data-dir EMPTY-DIR --listen HOST:PORT --join \(restoring.address)",
-            ] + (next ?? ["or keep the members' settings, and start each with --recovery-choice \(restoring.followCode)"]))
+            ] + (next ?? [following]))
     }
 }
 

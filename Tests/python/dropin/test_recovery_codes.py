@@ -15,7 +15,7 @@ from members import Cluster, Daemon
 from switch_steps import ERASING, FLAGS, assert_keeps_etcd_out, copy, kill, logs, put, value
 from tls import SecureCluster, curl
 
-pytestmark = [pytest.mark.suite(seconds=60), pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.suite(seconds=180), pytest.mark.timeout(400)]
 
 
 def offered(kind, read):
@@ -193,7 +193,8 @@ def test_a_follower_survives_a_kill_at_each_step(etcd):
     survivor.flags["force-new-cluster"] = "true"
     survivor.stop()
     put(survivor.start(), "forced")
-    code = offered("follow", survivor.log)
+    code = offered("follow", readyz(lost.start(wait=False)))
+    lost.stop()
     for found in killed_everywhere(etcd, lost, code, "@(.following*|setting-aside|removed-*|member)"):
         assert found == "forced"
         etcd.swiftwater("--endpoints", survivor.endpoint, "remove-server", lost.name, status=0)

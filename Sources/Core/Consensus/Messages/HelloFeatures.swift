@@ -79,6 +79,8 @@ public struct HelloFeatures: Equatable, Sendable {
     /// Nil before 0.5.0, which cannot rebuild.
     public var sources: Sources?
     public var role: Role?
+    /// Its cluster has users, and admits a member only on an administrator's `add-server`.
+    public var needsAdministrator = false
     /// From a later release, or malformed.
     public var unknown: [String] = []
 

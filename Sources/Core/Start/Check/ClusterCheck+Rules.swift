@@ -119,6 +119,9 @@ extension ClusterCheck {
         var found: [Fork] = []
         for rival in witnesses where limits.sabotage != .successorIgnored {
             guard let lineage = rival.record?.lineage else { continue }
+            if let forkMs = chosenForkMs(of: rival) {
+                found.append(Fork(cluster: rival.cluster, forkMs: forkMs, hasWrites: true, hasTakenMember: true))
+            }
             // A stale name may lead anywhere. A cluster that has taken this one's place lists the address as its own.
             let isStray = isBystander(rival) && rival.hello.address != rival.endpoint.endpointAddress
             let isAtVoter = !isStray && own.voters.contains { $0.name == rival.name }

@@ -116,6 +116,7 @@ struct ClusterCheck: Sendable {
         features.record = record
         features.isWaking = !activity.isAwake
         features.copy = own.copy
+        features.needsAdministrator = own.hasUsers && !isAutomatic && !settings.joinsByCertificate
         features.sources = settings.archive == nil ? .directory : .archive
     }
 
@@ -127,11 +128,12 @@ struct ClusterCheck: Sendable {
         return hello
     }
 
-    /// Its cluster was rebuilt or restored, and has never had as many members as its flags name.
+    /// Its cluster was rebuilt or restored, and has never had as many members as its flags name. A force removes the others instead, and
+    /// a copy runs at another address than the one that is listed for it.
     var awaitsFollowers: Bool {
-        guard hasPassed, !isAutomatic, !record.lineage.ancestors.isEmpty else { return false }
-        let count = own.configuration.members.count
-        return count <= settings.peers(of: own.name).count && (count == 1 || own.configuration.removed.isEmpty)
+        guard hasPassed, !isAutomatic, !record.lineage.ancestors.isEmpty, own.configuration.removed.isEmpty else { return false }
+        let isCopy = settings.founders.contains { $0.name == own.name && !$0.sharesAddress(with: own.hello) }
+        return !isCopy && own.configuration[own.id] != nil && own.configuration.members.count <= settings.peers(of: own.name).count
     }
 
     // MARK: Asking
@@ -222,7 +224,8 @@ struct ClusterCheck: Sendable {
 
     mutating func listed(_ answer: ArchiveAnswer) {
         guard answer.cluster == cluster else { return }
-        let pause = answer.relatives == nil && relatives == nil ? .zero : Interval(nanoseconds: (now - beganAt).nanoseconds / 4)
+        let pause =
+            answer.relatives == nil && (relatives == nil || !own.isLed) ? .zero : Interval(nanoseconds: (now - beganAt).nanoseconds / 4)
         listedAt = now
         isArchiveReadable = answer.relatives != nil
         listAt = now + min(max(pause, .seconds(1)), limits.listingPause)

@@ -29,7 +29,8 @@ extension ClusterCheck {
             let text = "the rebuild waits up to \(limits.rebuildPatience.milliseconds / 1_000) s for \(awaited.joined(separator: ", "))"
             return .wait(awaited.isEmpty ? nil : "\(text). To prevent it, start a quorum, or stop this member")
         }
-        return offer.map(RebuildOutlook.proceed) ?? .cancel(because: "the members or copies within reach have changed since the code was offered")
+        return offer.map(RebuildOutlook.proceed)
+            ?? .cancel(because: "the members or copies within reach have changed since the code was offered")
     }
 
     /// The first configuration of the cluster that this member rebuilds.
@@ -54,18 +55,23 @@ extension ClusterCheck {
             witness = fellows.first { $0.isLed && record.hold?.cause == .diverged && joining($0).code == code }
         } else {
             witness = rivalsOfOwner.first {
-                $0.isLed && $0.hello.continues(code.cluster) && (code.replaces(cluster) || isLeftBehind(by: $0, code))
+                $0.isLed && $0.hello.continues(code.cluster) && (code.replaces(cluster) || isLeftBehind(by: $0))
             }
         }
         guard let witness, !joining(witness).namesakes.contains(own.name) else { return nil }
         return Destination(cluster: witness.cluster, endpoint: witness.endpoint, role: role)
     }
 
-    /// After repeated disasters, one code also serves the members that have missed an earlier one.
-    private func isLeftBehind(by witness: PeerAnswer, _ code: FollowCode) -> Bool {
-        guard let forkMs = witness.record?.lineage.forkMs(from: cluster), record.lineage.forkMs(from: code.cluster) == nil else {
-            return false
-        }
+    /// One code also serves the members that have missed an earlier recovery, or whose cluster is newer than a restored backup.
+    private func isLeftBehind(by witness: PeerAnswer) -> Bool {
+        guard let forkMs = chosenForkMs(of: witness) else { return false }
         return !hasOutlived(forkMs: forkMs) && !own.isLed && !fellows.contains(where: \.isLed)
+    }
+
+    /// When the witness's cluster took this one's place, if the follow code leads there.
+    func chosenForkMs(of witness: PeerAnswer) -> UInt64? {
+        guard let chosen = settings.followCode?.cluster, let lineage = witness.record?.lineage, lineage.beganMs > 0 else { return nil }
+        guard witness.hello.continues(chosen), chosen != cluster, record.lineage.forkMs(from: chosen) == nil else { return nil }
+        return lineage.forkMs(from: cluster) ?? (witness.cluster == chosen ? lineage.beganMs : nil)
     }
 }

@@ -127,23 +127,8 @@ extension ClusterCheck {
         let losesWrites = witness.record?.lineage.forkMs(from: cluster).map(hasOutlived) ?? true
         // The code for the parent serves all ancestors: see `isLeftBehind`.
         let replaced = losesWrites || own.isLed ? cluster : witness.record?.lineage.ancestors.first?.cluster ?? cluster
-        var follow = following(witness.cluster, witness.configuration, replacing: replaced, fork: fork, by: [own.hello] + others)
+        var follow = Remedy.Follow(witness.hello, replacing: replaced, fork: fork, by: [own.hello] + others, isAutomatic: isAutomatic)
         follow.losesWrites = losesWrites
-        if own.hasUsers, !isAutomatic, !settings.joinsByCertificate {
-            follow.admission = "\(role?.isLearner == true ? "--learner " : "")\(own.name) \(own.hello.address)"
-        }
-        return follow
-    }
-
-    private func following(
-        _ right: ClusterID, _ roll: Configuration, replacing replaced: ClusterID, fork: Index? = nil, by members: [Hello]
-    )
-        -> Remedy.Follow
-    {
-        let names = Set(members.map(\.name)).sorted()
-        var follow = Remedy.Follow(code: FollowCode(right, replacing: replaced, fork: fork), members: names)
-        // Under `--bootstrap auto`, a leader replaces a silent member of the same name.
-        if !isAutomatic { follow.namesakes = names.filter { roll[name: $0] != nil } }
         return follow
     }
 
@@ -152,12 +137,12 @@ extension ClusterCheck {
         let rivals = rivalsOfOwner.filter { !isBystander($0) }
         guard let rival = ledRival ?? rivals.first else {
             guard awaitsFollowers, let parent = record.lineage.ancestors.first?.cluster else { return [] }
-            return [.follow(following(cluster, own.configuration, replacing: parent, by: []))]
+            return [.follow(Remedy.Follow(hello(to: 0), replacing: parent, by: [], isAutomatic: isAutomatic))]
         }
         let members = rivals.filter { $0.cluster == rival.cluster }.map(\.hello)
         let isLeftBehind = !rival.isLed && record.lineage.forkMs(from: rival.cluster).map { $0 > rival.record?.activeMs ?? 0 } == true
         let replaced = isLeftBehind ? record.lineage.ancestors[0].cluster : rival.cluster
-        var invitation = following(cluster, own.configuration, replacing: replaced, by: members)
+        var invitation = Remedy.Follow(hello(to: 0), replacing: replaced, by: members, isAutomatic: isAutomatic)
         invitation.losesWrites = !isLeftBehind
         return [.follow(invitation)] + (rival.isLed ? [.follow(joining(rival))] : [])
     }

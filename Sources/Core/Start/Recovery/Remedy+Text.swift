@@ -83,7 +83,8 @@ extension Remedy.Follow {
         let removals = namesakes.map { "run 'swiftwater remove-server \($0)' on that cluster, and " }.joined()
         let step = settings.choice.step(setting: "\(code)", on: members)
         let loss = losesWrites ? ", with any writes that the other cluster lacks" : ""
+        let commands = admissions.map { "'swiftwater add-server \($0)'" }.joined(separator: " and ")
         return "To join cluster \(code.cluster), \(removals)\(step). Any data is set aside in removed-ID\(loss)."
-            + (admission.map { " Then an administrator must run 'swiftwater add-server \($0)', and likewise for each member." } ?? "")
+            + (admissions.isEmpty ? "" : " Then an administrator must run \(commands).")
     }
 }

@@ -56,8 +56,8 @@ public enum Remedy: Sendable, Equatable {
         public let members: [String]
         /// The members whose names that cluster has given to other data. An administrator must remove those first.
         public var namesakes: [String] = []
-        /// The arguments of `add-server`, if the cluster admits this member only on an administrator's word.
-        var admission: String?
+        /// The arguments of each `add-server` that an administrator must run afterwards.
+        var admissions: [String] = []
         /// They have writes that the other cluster lacks.
         var losesWrites = false
     }
@@ -67,5 +67,21 @@ extension Remedy.Rebuild {
     /// The start of every rebuild code for this state of a member's data. A member thus knows at once that a code is stale, or another's.
     static func prefix(for member: MemberID, of cluster: ClusterID, endingAt end: LogPosition) -> String {
         String(RecoveryChoice.code("rebuild", for: ["\(cluster) \(member) \(end.term) \(end.index)"]).dropLast(4))
+    }
+}
+
+extension Remedy.Follow {
+    /// `host` is a member of the right cluster. Under `--bootstrap auto`, its leader replaces a silent namesake by itself.
+    init(_ host: Hello, replacing replaced: ClusterID, fork: Index? = nil, by followers: [Hello], isAutomatic: Bool) {
+        let sorted = followers.sorted { $0.name < $1.name }
+        let followers = sorted.indices.filter { $0 == 0 || sorted[$0 - 1].name != sorted[$0].name }.map { sorted[$0] }
+        self.init(code: FollowCode(host.cluster, replacing: replaced, fork: fork), members: followers.map(\.name))
+        if !isAutomatic { namesakes = members.filter { host.configuration?.configuration[name: $0] != nil } }
+        guard host.features.needsAdministrator else { return }
+        admissions = followers.map { follower in
+            let isLearner = follower.configuration?.configuration[follower.from]?.standing == .learner
+            return "\(isLearner ? "--learner " : "")\(follower.name) \(follower.address)"
+        }
+        if followers.isEmpty { admissions = ["NAME PEER-ADDRESS"] }
     }
 }

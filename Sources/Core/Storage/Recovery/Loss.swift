@@ -28,8 +28,8 @@ public struct Loss: Sendable, Equatable, CustomStringConvertible {
     public var description: String {
         """
         \(isAlone ? "this is the only member, and it has no" : "no member has an") intact copy of \(summary). Keep \
-        \(isAlone ? "this directory: it is the only copy" : "the directories of all members"). 'swiftwater restore' creates a \
-        new cluster from a backup, or from a directory's data up to the first lost entry (docs/operate/recovery.md)
+        \(isAlone ? "this directory: it is the only copy" : "the directories of all members"). Rebuild the cluster from \
+        the data before the first lost entry, or restore a backup with 'swiftwater restore' (docs/operate/recovery.md)
         """
     }
 

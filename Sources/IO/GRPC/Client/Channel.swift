@@ -39,6 +39,8 @@ public final class Channel: @unchecked Sendable {
     public var peerAddress: SocketAddress? { current?.tcp.peerAddress }
     /// Why the last attempt to connect failed, or the last connection ended.
     public var lastFailure: String { unavailable.message }
+    /// TLS has ended the last attempt to connect, so the server is running.
+    public private(set) var hasFailedInTLS = false
     private var unavailable = Status(.unavailable)
 
     let core: ClientCore
@@ -273,15 +275,15 @@ extension Channel {
         (link.session as? ClientSession)?.channel = nil
         if wasCurrent {
             current = nil
-            lost(Self.reason(kind) + likelyCause(of: kind))
+            lost(Self.reason(kind) + likelyCause(of: kind), inTLS: !speaksPlain && lastFilter?.hasComplained == true)
         }
         leaveIfDone()
     }
 
     /// There is no connection for new calls any more.
-    private func lost(_ reason: String) {
+    private func lost(_ reason: String, inTLS: Bool = false) {
         switch state {
-        case .connecting: attemptFailed(reason)
+        case .connecting: attemptFailed(reason, inTLS: inTLS)
         case .ready:
             unavailable = Status(.unavailable, reason)
             let wasShort = loop.now - readyAt < Self.shortLife
@@ -312,8 +314,9 @@ extension Channel {
         if state == .idle, options.staysConnected || queuedCalls > 0 { connect() }
     }
 
-    private func attemptFailed(_ reason: String, isRefused: Bool = false) {
+    private func attemptFailed(_ reason: String, isRefused: Bool = false, inTLS: Bool = false) {
         guard state == .connecting else { return }
+        hasFailedInTLS = inTLS
         unavailable = Status(.unavailable, reason, reason: isRefused ? .connectionRefused : .other)
         if options.allowsPlain { speaksPlain.toggle() }
         report(.connectFailed(reason))

@@ -17,7 +17,7 @@ extension HelloFeatures {
             "origin": isRestored ? "restore" : nil, "layout": hasFinalLayout ? "final" : nil, "record": record?.text,
             "auto": auto?.rawValue, "pledge": pledge, "token": owner, "starting": startingProcess.map(String.init),
             "copy": copy.map { Self.list($0.numbers) }, "takes": takesBusyAnswer ? "busy" : nil, "busy": busy?.rawValue,
-            "sources": sources?.rawValue, "role": role?.text,
+            "sources": sources?.rawValue, "role": role?.text, "admission": needsAdministrator ? "administrator" : nil,
         ]
         return values.compactMap { name, value in value.map { "\(name)=\($0)" } } + (isWaking ? ["waking"] : []) + unknown
     }
@@ -48,6 +48,7 @@ extension HelloFeatures {
         case "busy": return set(\.busy, Busy(rawValue: value) ?? .loading)
         case "sources": return set(\.sources, Sources(rawValue: value))
         case "role": return set(\.role, Role(text: value))
+        case "admission" where value == "administrator": needsAdministrator = true
         case "takes" where value == "busy": takesBusyAnswer = true
         case "origin" where value == "restore": isRestored = true
         case "layout" where value == "final": hasFinalLayout = true

@@ -81,6 +81,8 @@ extension Installation {
             note(machine, "exits, as nobody can repair it")
             installer.lastRemedies[machine.number] = machine.start?.remedies
             disable(machine)
+            // Kubernetes starts it again, and systemd does not.
+            if isAutomatic { later(.seconds(1)) { self.enable(machine) } }
         case .fail(let failure): report("recovery", machine, "cannot start: \(failure)")
         case .startOver(.setAside(let id, _)) where !hasRelease && !roll.removed.contains(id):
             report("membership", machine, "gives up its data, but was not removed")

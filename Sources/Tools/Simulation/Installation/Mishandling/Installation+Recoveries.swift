@@ -29,7 +29,6 @@ struct Disasters {
         owed = []
         roles = [:]
         hasRebuilt = false
-        invitation = nil
         isDisturbed = false
     }
 }

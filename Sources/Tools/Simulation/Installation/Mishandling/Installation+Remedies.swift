@@ -81,7 +81,7 @@ extension Installation {
     }
 
     private func followRemedy() -> Bool {
-        if isAutomatic { checkRivals() }
+        if kind == .mishandled { checkRivals() }
         var offers = release.pods.flatMap { pod in remedies(of: pod).map { (pod: pod, remedy: $0) } }
         while !offers.isEmpty {
             let offer = offers.remove(at: Int(dice.next(below: UInt64(offers.count))))
@@ -104,9 +104,13 @@ extension Installation {
             choose(rebuild.code, for: [member])
         case .follow(let follow): return carryOut(follow, offeredBy: pod)
         case .unset(let code):
-            if let leader = leaders.first(where: { $0.hello(to: 0)?.features.record?.lineage.forkMs(from: code.cluster) != nil || $0.volume.cluster == code.cluster }), !isAutomatic {
+            if let leader = leaders.first(where: {
+                $0.hello(to: 0)?.features.record?.lineage.forkMs(from: code.cluster) != nil || $0.volume.cluster == code.cluster
+            }), !isAutomatic {
                 note(nil, "the operator lists \(leader.name) on \(pod.name)")
-                restart([pod]) { if $0.flags.join == nil { $0.flags.others.append(leader.listing) } else { $0.flags.join = leader.listing.hostPort } }
+                restart([pod]) {
+                    if $0.flags.join == nil { $0.flags.others.append(leader.listing) } else { $0.flags.join = leader.listing.hostPort }
+                }
                 return true
             }
             note(nil, "the operator removes the code")
@@ -138,7 +142,9 @@ extension Installation {
         for name in follow.namesakes { submit(.changeMembers(.remove(name: name, isForced: false)), to: leader) }
         let isForAll = follow.members.isEmpty || kind == .recovered && oneIn(2)
         let pods = isForAll ? others : named(follow.members)
-        guard pods.contains(where: { $0.flagsAtStart.choice != "\(follow.code)" || !$0.isEnabled }) else { return !follow.namesakes.isEmpty }
+        guard pods.contains(where: { $0.flagsAtStart.choice != "\(follow.code)" || !$0.isEnabled }) else {
+            return !follow.namesakes.isEmpty
+        }
         if isForAll, kind == .recovered { disturb() }
         choose("\(follow.code)", for: pods)
         return true
