@@ -89,7 +89,7 @@ struct PeerReportTests {
             hello.configuration?.configuration = StartScene.members([12, 13])
         }
         #expect(try scene.outcome() == "run")
-        #expect(scene.obstacle.contains("'x2' answers at the address of n2") && scene.obstacle.hasSuffix("the members' addresses"))
+        #expect(scene.obstacle.contains("'x2' answers at the address of n2") && scene.remedies == [.wait(.addresses)])
         #expect(!scene.notes.contains { "\($0)".contains("aside") })
     }
 

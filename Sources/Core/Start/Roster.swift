@@ -75,6 +75,13 @@ struct Roster: Sendable {
         }
     }
 
+    /// Ends the pause before the next call, unless the last answer was of that cluster too.
+    mutating func hurry(_ name: String, nowIn cluster: ClusterID) {
+        for place in all.indices where all[place].name == name && all[place].askAt != .never && all[place].lastHello?.cluster != cluster {
+            all[place].askAt = .zero
+        }
+    }
+
     mutating func askOwnFormerAddress(_ endpoint: String) { all.append(Contact(name: "", endpoints: [endpoint], role: .ownFormerAddress)) }
 
     /// The calls that are due. Forgets what the contacts have said that are no longer `wanted`.

@@ -191,6 +191,7 @@ struct ClusterCheck: Sendable {
         let isFellow = caller.cluster == cluster && caller.from != own.id
         if isFellow, caller.features.isWaking { asksAllUntil = now + Self.callersKept }
         if let name = own.configuration[caller.from]?.name { callers = callers.filter { $0.name != name } + [(name, now)] }
+        if caller.cluster != cluster, caller.continues(cluster) { roster.hurry(caller.name, nowIn: caller.cluster) }
         guard caller.cluster != 0, owner == nil || caller.features.owner == owner, let known = caller.configuration?.configuration,
             Configuration.isName(caller.name), HostPort(caller.address) != nil, !caller.sharesAddress(with: own.hello)
         else { return }

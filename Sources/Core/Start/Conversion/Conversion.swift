@@ -129,7 +129,7 @@ struct Conversion: Sendable {
         }
         guard let offers = offers.take() else {
             let header = Header(cluster: etcd.cluster, from: own, to: 0)
-            return .work(.survey(sources, header, WorkReply { $0.conversion?.offers = $1 }))
+            return .work(.survey(sources, header, WorkReply { start, offers in start.conversion.update { $0.offers = offers } }))
         }
         guard let (offer, state) = DownloadChoice(member: own).decide(offers, unconverted: unconverted),
             let source = sources.first(where: { $0.member == offer.member })

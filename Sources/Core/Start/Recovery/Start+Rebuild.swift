@@ -47,7 +47,7 @@ extension Start {
         rebuild = .drafted(plan)
         let reply = WorkReply<String?> { start, failure in
             // The draft may have taken minutes.
-            start.check?.roster = Roster()
+            start.check.update { $0.roster = Roster() }
             guard let failure else { return }
             start.report(.warning(failure))
             start.cancelRebuild(failure: failure)

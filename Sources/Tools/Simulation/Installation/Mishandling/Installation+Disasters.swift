@@ -144,16 +144,17 @@ extension Installation {
     func prepareRebuild(of member: Machine) {
         noteBestCopy(beside: member)
         guard !disasters.early.isEmpty else { return disturb() }
+        disasters.isDisturbed = true
         later(dice.milliseconds(0...8_000)) { [self, early = exchange(&disasters.early, with: [])] in
             note(nil, "\(early.map(\.name)) return")
-            disasters.isDisturbed = true
             release.away.removeAll { number in early.contains { $0.number == number } }
             early.forEach(enable)
         }
     }
 
-    /// Power cuts, partitions and outages of the archive, while the members carry out a remedy.
-    func disturb() { if oneIn(2) { stormEnd = time + dice.milliseconds(1_000...7_000) } }
+    /// Power cuts, partitions and outages of the archive, while the members carry out a remedy. Old members that return meanwhile
+    /// could not reach the new cluster.
+    func disturb() { if !disasters.isDisturbed, oneIn(2) { stormEnd = time + dice.milliseconds(1_000...7_000) } }
 
     /// Never the first frame, so that something can be read.
     private func damageLog(of pod: Machine) {
