@@ -69,6 +69,20 @@ struct RecoveryCodeTests {
         #expect(try scene.outcome() == "run" && scene.seconds <= 2)
     }
 
+    @Test("A held member's code lapses once the other cluster has been seen with a leader", arguments: modes)
+    func codeOfHeldMember(mode: BootstrapMode) throws {
+        var scene = try scene(.intact, mode) {
+            $0.facts.record = StartRecord(cluster: 1)
+            $0.facts.record?.hold = Hold(cause: .superseded, rival: 2, forkMs: 500)
+        }
+        #expect(try scene.obstacle.contains("the writes of cluster") && scene.outcome() == "rebuild")
+        scene.add([2], in: 2, of: [2], telling: StartScene.rival())
+        #expect(try scene.outcome() == "superseded")
+        scene.facts.record = scene.saved
+        scene.answers = [:]
+        #expect(try scene.outcome() == "superseded")
+    }
+
     @Test("No code is offered while a member may have more, or beside a quorum", arguments: modes)
     func pauses(mode: BootstrapMode) throws {
         func remedies(_ arrange: (inout StartScene) -> Void) throws -> [Remedy] { try scene(.intact, mode, arrange).remedies }

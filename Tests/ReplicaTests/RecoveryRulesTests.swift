@@ -189,6 +189,15 @@ struct RecoveryRulesTests {
         #expect(try scene.outcome() == "superseded")
     }
 
+    @Test("A restored backup of any cluster holds the members at whose voter's address it began", arguments: modes)
+    func restoredBackup(mode: BootstrapMode) throws {
+        var scene = scene(.intact, mode) { $0.add([2], in: 2, of: [2], telling: StartScene.rival(of: 7)) { $0.features.isRestored = true } }
+        #expect(try scene.outcome() == "superseded")
+        scene.facts.record = StartRecord(cluster: 1)
+        scene.facts.record?.activeMs = 501
+        #expect(try scene.outcome() == "run")
+    }
+
     @Test("A cluster that begins from one that never started dates both forks")
     func forkOfUnstartedParent() {
         var lineage = StartScene.rival().lineage.child(of: 2, after: 9).child(of: 3, after: 10)

@@ -38,6 +38,7 @@ struct StartScene {
     /// TLS fails at these addresses.
     var refusing: [Int] = []
     private(set) var remedies: [Remedy] = []
+    private(set) var saved: StartRecord?
     private(set) var seconds = 0
     private(set) var obstacle = ""
     private(set) var notes: [StartNote] = []
@@ -110,6 +111,9 @@ struct StartScene {
                 case .work(.draft(_, let reply)):
                     afterDraft(&self)
                     events.append(.finished(reply(draftFailure)))
+                case .work(.save(let record, let reply)):
+                    saved = record
+                    events.append(.finished(reply(())))
                 case .work(.emptyLog): return "leave"
                 case .work(.examine(let damage, let reply)):
                     let repair = try Repair(damage, in: disk, storageLimits: limits, now: now)

@@ -168,7 +168,8 @@ def test_the_archive_blocks_founding_or_restores(etcd, founders):
     put_and_archive(founders[0].wait_until_ready(), "k", "v")
     wipe(*founders)
     for member in founders:
-        says(member, "holds data. Set " + ("--archive-restore" if isinstance(member, NativeMember) else "SWIFTWATER_ARCHIVE_RESTORE=true"))
+        setting = "--archive-restore" if isinstance(member, NativeMember) else "SWIFTWATER_ARCHIVE_RESTORE=true"
+        says(member, f"holds data. To restore it, set {setting}")
     assert refuses_writes(founders[0])
     archive_to(etcd, founders, True)
     wipe(*founders)

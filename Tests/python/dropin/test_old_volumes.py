@@ -159,7 +159,8 @@ def test_status_shows_the_obstacle_although_nobody_can_sign_in(etcd):
         first.ctl(*words.split())
     second.kill()
     assert_tells(first, "m2 cannot be reached")
-    assert "m2 cannot be reached" in etcd.swiftwater("--endpoints", first.endpoint, "--user=root:secret", "--timeout=3s", "status", status=2).stdout
+    words = ["--endpoints", first.endpoint, "--user=root:secret", "--timeout=3s", "status"]
+    assert "m2 cannot be reached" in etcd.swiftwater(*words, status=2).stdout
 
 
 def test_a_moved_cluster_records_its_new_addresses(etcd):

@@ -9,4 +9,4 @@ kind: ConfigMap
 {{ include "swiftwater.metadata" (dict "top" . "suffix" "-members") }}
 data:
   members: {{ join "," $members | quote }}
-  recoveryChoice: {{ quote .Values.recoveryChoice }}
+  recoveryChoice: {{ .Values.recoveryChoice | default "" | quote }}

@@ -111,7 +111,7 @@ extension ClusterCheck {
         let cluster: ClusterID
         let forkMs: UInt64
         let hasWrites: Bool
-        /// It descends from this cluster, and answers at the address of one of its members.
+        /// It descends from this cluster, or was restored since, and answers at the address of one of its members.
         var hasTakenMember = false
     }
 
@@ -127,7 +127,10 @@ extension ClusterCheck {
             let isAtVoter = !isStray && own.voters.contains { $0.name == rival.name }
             guard let forkMs = lineage.forkMs(from: cluster) ?? (isAtVoter ? lineage.beganMs : nil) else { continue }
             let isAtLearner = !isStray && own.configuration[name: rival.name] != nil && limits.sabotage != .learnerForkIgnored
-            let hasTakenMember = (isAtVoter || isAtLearner) && rival.isExpected && lineage.forkMs(from: cluster) != nil
+            // A backup names only its own cluster, which may be a descendant or an ancestor of this one.
+            let isRestoredBackup = rival.hello.features.isRestored && !lineage.ancestors.isEmpty
+            let mayDescend = lineage.forkMs(from: cluster) != nil || isRestoredBackup
+            let hasTakenMember = (isAtVoter || isAtLearner) && rival.isExpected && mayDescend
             found.append(
                 Fork(cluster: rival.cluster, forkMs: forkMs, hasWrites: lineage.hasWrites(since: forkMs), hasTakenMember: hasTakenMember))
         }

@@ -33,6 +33,12 @@ extension ClusterCheck {
             ?? .cancel(because: "the members or copies within reach have changed since the code was offered")
     }
 
+    /// A held member's log never grows. Once the other cluster has been seen working, a change of the hold makes the code stale instead.
+    mutating func outdateRebuildCode() {
+        guard let hold = record.hold, ledRival != nil, hold.cause != .superseded || hold.forkMs > 0 else { return }
+        record.hold = Hold(cause: hold.cause, rival: hold.rival, forkMs: hold.forkMs + 1)
+    }
+
     /// The first configuration of the cluster that this member rebuilds.
     var configurationAlone: Configuration {
         var member = own.configuration[own.id] ?? Configuration.Member(id: own.id, name: own.name, address: own.hello.address)

@@ -51,8 +51,9 @@ extension ClusterCheck {
     var pause: Remedy.Pause? {
         let found = fellows.map(\.hello.name)
         let unanswered = roster.contacts.filter { contact in !found.contains(contact.name) && own.configuration[name: contact.name] != nil }
-        let busy = unanswered.filter {
-            $0.isBusy && $0.busyAnswer?.hello.features.busy != .damaged && $0.busyAnswer?.cluster ?? cluster == cluster
+        let busy = unanswered.filter { contact in
+            guard let answer = contact.busyAnswer else { return contact.isBusy }
+            return answer.cluster == cluster && answer.hello.features.busy != .damaged
         }
         let refusing = unanswered.filter { $0.failure?.isOfTLS == true }
         if let first = successors.first { return .successor(first.cluster, successors.filter { $0.cluster == first.cluster }.map(\.name)) }
@@ -86,7 +87,7 @@ extension ClusterCheck {
         let rival = holder.hold.flatMap { $0.rival == cluster ? nil : $0.rival }
         let archived = archivedSuccessors
         var facts = [timeline?.description ?? "directory", "\(rival ?? 0)", "\(better?.end.term ?? 0) \(better?.end.index ?? 0)"]
-        facts += archived.map { "\($0.cluster) \($0.end)" }
+        facts += ["\(holder.hold?.forkMs ?? 0)"] + archived.map { "\($0.cluster) \($0.end)" }
         let prefix = Remedy.Rebuild.prefix(for: holder.id, of: cluster, endingAt: holder.state.end)
         let isArchiveUnread = settings.archive != nil && !isArchiveReadable
         return Remedy.Rebuild(

@@ -46,7 +46,7 @@ public enum Remedy: Sendable, Equatable {
         /// The clusters that have continued this one, and have taken writes.
         let givenUp: [ClusterID]
         /// The archive may have more, but cannot be used.
-        let passesOverArchive: Bool
+        public let passesOverArchive: Bool
     }
 
     /// Members set their data aside, and join another cluster.

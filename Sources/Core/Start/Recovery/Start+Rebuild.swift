@@ -25,6 +25,7 @@ extension Start {
         switch check.rebuildOutlook {
         case .cancel(let reason):
             report(.warning("ignoring the recovery choice: \(reason)"))
+            self.check?.outdateRebuildCode()
             cancelRebuild(failure: nil)
         case .wait(let text): if let text { show(obstacle: text) }
         case .proceed(let offer):
@@ -57,8 +58,6 @@ extension Start {
 
     private mutating func commit(_ plan: RebuildPlan, _ offer: Remedy.Rebuild, _ check: ClusterCheck) {
         let record = rebuiltRecord(plan.identity.cluster, after: plan.base, offer, check)
-        let step = settings.choice.step(setting: "\(FollowCode(record.cluster, replacing: check.cluster))", on: [])
-        report(.warning("rebuilt the cluster as \(record.cluster). Once it serves, \(step)"))
         verdict = .startOver(.rebuild(check.own.id, record, spendsForce: settings.force != nil))
     }
 
@@ -69,6 +68,8 @@ extension Start {
         record.lineage.replace(offer.givenUp)
         // The operator has chosen this cluster, so it holds the old members from the start, and not only after a client's write.
         record.lineage.note(writeAt: base.next)
+        let step = settings.choice.step(setting: "\(FollowCode(cluster, replacing: check.cluster))")
+        report(.warning("the rebuilt cluster is \(cluster). Once it serves, \(step)"))
         return record
     }
 

@@ -100,8 +100,7 @@ extension Installation {
             scale(to: release.slots.count)
         case .rebuild(let rebuild):
             // The archive's outages end, so the operator never does without it.
-            let isBest = remedies(of: pod).first { if case .rebuild = $0 { true } else { false } } == remedy
-            guard isBest, let member = named([rebuild.member]).first else { return false }
+            guard !rebuild.passesOverArchive, let member = named([rebuild.member]).first else { return false }
             if kind == .recovered { prepareRebuild(of: member) }
             choose(rebuild.code, for: [member])
         case .follow(let follow): return carryOut(follow, offeredBy: pod)
