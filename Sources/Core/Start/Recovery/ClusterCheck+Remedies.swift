@@ -71,7 +71,8 @@ extension ClusterCheck {
 
     /// The best first. If that is from the archive, the second does without it.
     var rebuilds: [Remedy.Rebuild] {
-        let members = reachableCopies.filter { !$0.isDamaged || limits.sabotage != .damagedCopyIgnored }
+        var members = reachableCopies
+        if limits.sabotage == .damagedCopyIgnored, !members.allSatisfy(\.isDamaged) { members.removeAll(where: \.isDamaged) }
         guard let best = Copies(all: members).best else { return [] }
         let better = (isArchiveReadable ? archivedCopy : nil).flatMap { $0.state.end > best.state.end ? $0.state : nil }
         var offers: [Remedy.Rebuild] = []
