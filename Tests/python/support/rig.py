@@ -11,6 +11,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+from expect import eventually
+
 ROOT = Path(__file__).resolve().parents[3]
 # Seconds after which a process counts as hung. No test depends on anything being faster.
 PATIENCE = 60
@@ -143,7 +145,12 @@ class Process:
             self.stop(signal.SIGKILL)
 
     def pause(self):
+        """Returns when no thread runs. On a busy machine, the others go on until the one that got the signal is scheduled."""
+        def runs(stat):
+            with contextlib.suppress(OSError):
+                return stat.read_text().rpartition(") ")[2][:1] in ("R", "S")
         self.child.send_signal(signal.SIGSTOP)
+        eventually(lambda: not any(map(runs, Path(f"/proc/{self.pid}/task").glob("*/stat"))), f"{self.name} is stopped")
 
     def resume(self):
         self.child.send_signal(signal.SIGCONT)
