@@ -1,5 +1,6 @@
 @_spi(Sabotage) import Base
 import Consensus
+import Replica
 import Storage
 import Testing
 
@@ -49,6 +50,14 @@ struct LawTests {
         let plan = Plan(.laws, seed: 9_900_004_190)
         #expect(plan.trial?.conditions.first == .hungDiskAndShortOfMemory && plan.trial?.conditions.count { $0 == .slowDisk } == 2)
         #expect(violation(plan) == nil)
+    }
+
+    @Test("A slow leader that must wait for a slow follower keeps up, if a turn proposes several writes")
+    func slowLeaderInSlowQuorum() {
+        var plan = Plan(.laws, seed: 9_970_006_877)
+        #expect(violation(plan) == nil)
+        plan.replicaLimits.proposeBytesPerTurn = 128
+        #expect(violation(plan)?.what.contains("hurts more than if it were dead") == true)
     }
 
     @Test("Group commit keeps a slow leader's disk close behind, so a follower whose disk fills later does no harm")

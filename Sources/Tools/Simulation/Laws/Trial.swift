@@ -89,6 +89,8 @@ extension Plan {
         history = HistoryLimits(ageMs: 600_000, bytes: 128 << 10)
         // A frame of one or two writes would defeat group commit, and a slow disk would fall behind without limit.
         storageLimits.maxFrameBytes = 8 << 10
+        // A turn that proposes a single write would do the same.
+        if (given ?? conditions).contains(.slowDisk) { replicaLimits.proposeBytesPerTurn = 16 << 10 }
         replicaLimits.memoryBytes = 1 << 20
         replicaLimits.maxRequests = 1_024
         replicaLimits.leaderWait = ReplicaLimits().leaderWait
