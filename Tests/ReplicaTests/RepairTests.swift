@@ -154,6 +154,28 @@ import VirtualDisk
         #expect(terms(on: own) == [1, 1, 1])
     }
 
+    @Test("A learner is awaited for a while, since the lost end of the log may have promoted it", arguments: [true, false])
+    func lostPromotion(learnerReturns: Bool) throws {
+        let own = try disk(1, [1, 1, 1], committed: 1)
+        try own.perform([.remove(.segment(1))])
+        let failure = RecoveryFailure.damaged(Damage(.segment(1), at: 0, ""))
+        var repair = try Repair(failure, in: own, storageLimits: limits, now: .zero)
+        var voter = try Repair(failure, in: try disk(2, [1], committed: 1), storageLimits: limits, now: .zero)
+        var learner = try Repair(failure, in: try disk(3, [1, 1, 1], committed: 1), storageLimits: limits, now: .zero)
+        let members = Self.configuration.members.prefix(2) + [.init(id: 3, name: "n3", address: "h:3", isVoter: false)]
+        repair.learn(PlacedConfiguration(index: 1, configuration: Configuration(members: Array(members))))
+        for step: UInt64 in 0..<100 {
+            let now = Instant.zero + .milliseconds(100 * step)
+            for question in repair.questions(now: now) {
+                var answer: Fetched?
+                if question.peer.id == 2 { answer = try voter.answer(question.fetch) }
+                if question.peer.id == 3, learnerReturns, step >= 10 { answer = try learner.answer(question.fetch) }
+                repair.heard(answer, to: question.call, now: now)
+            }
+        }
+        #expect(terms(on: own) == (learnerReturns ? [1, 1, 1] : [1]))
+    }
+
     @Test("A term that was only in the kernel's memory is durable before the repaired log has an entry of it", arguments: 0..<16)
     func unsyncedTerm(steps: Int) throws {
         let own = try disk(1, [1, 1, 1], committed: 3, damaged: [2])

@@ -196,8 +196,11 @@ public struct Repair {
     /// A leader of this member's term or a later one.
     private var leader: Holdings? { answers.first { $0.holdings.activity == .leading && $0.holdings.term >= own.term }?.holdings }
 
+    /// A learner may have been promoted by an entry that the others lost, so it is awaited too, but only for `repairPatience`.
     private var silentVoters: [Configuration.Member] {
-        configuration.members.filter { voter in voter.isVoter && voter.id != identity.member && !answers.contains { $0.peer.id == voter.id }
+        let awaitsLearners = now < began + limits.repairPatience
+        return configuration.members.filter { member in
+            (member.isVoter || awaitsLearners) && member.id != identity.member && !answers.contains { $0.peer.id == member.id }
         }
     }
 
