@@ -60,6 +60,13 @@ struct LawTests {
         #expect(violation(plan)?.what.contains("hurts more than if it were dead") == true)
     }
 
+    @Test("The successor of a leader with a full disk does not say that writes work before it has committed")
+    func inheritedOutage() {
+        let plan = Plan(.laws, seed: 9_970_012_077)
+        #expect(plan.trial?.conditions == [.deaf, nil, .fullDisk])
+        #expect(violation(plan) == nil)
+    }
+
     @Test("Group commit keeps a slow leader's disk close behind, so a follower whose disk fills later does no harm")
     func slowLeaderBesideFullDisk() {
         var plan = Plan(.laws, seed: 9_920_000_707)

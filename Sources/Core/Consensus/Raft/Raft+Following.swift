@@ -26,6 +26,7 @@ extension Raft {
         if request.isStalled { following.stallHeardAt = now }
         following.isAskedToProbe = request.asksForProbe
         following.leaderCannotCommit = request.cannotCommit
+        inheritsOutage = request.cannotCommit
         mayWin = false
         awaitsElection = false
         vainCampaigns = 0

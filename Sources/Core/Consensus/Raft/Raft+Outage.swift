@@ -12,7 +12,7 @@ extension Raft {
     /// its leader last said.
     public func cannotCommit(at instant: Instant) -> Bool {
         guard role == .leader else { return leader != nil && following.leaderCannotCommit }
-        if isDiskFull || hasFullQuorum { return true }
+        if isDiskFull || hasFullQuorum || inheritsOutage { return true }
         return awaitsCommitSince < instant && instant - awaitsCommitSince >= parameters.outagePatience && sabotage != .stallUnnoticed
     }
 

@@ -348,6 +348,7 @@ extension Raft {
     /// The commit index moved, on any role.
     mutating func committed(into effects: inout Effects) {
         awaitsCommitSince = .never
+        if role == .leader { inheritsOutage = false }
         effects.noteRoutine(.committed(through: commitIndex))
         settleConfigurations(into: &effects)
     }

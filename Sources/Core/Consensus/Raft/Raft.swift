@@ -49,6 +49,8 @@ public struct Raft: ~Copyable {
     var termEnteredAt: Instant
     /// Since when writes have waited and nothing has committed. It outlasts terms.
     var awaitsCommitSince = Instant.never
+    /// The last leader said that it could not commit. As its successor, this member says the same until it has committed.
+    var inheritsOutage = false
 
     // What the disk was told, and what this step will tell it.
     var durability: Durability
