@@ -197,7 +197,7 @@ public struct Repair {
     private var leader: Holdings? { answers.first { $0.holdings.activity == .leading && $0.holdings.term >= own.term }?.holdings }
 
     /// A learner may have been promoted by an entry that the others lost, so it is awaited too, but only for `repairPatience`.
-    private var silentVoters: [Configuration.Member] {
+    private var awaitedMembers: [Configuration.Member] {
         let awaitsLearners = now < began + limits.repairPatience
         return configuration.members.filter { member in
             (member.isVoter || awaitsLearners) && member.id != identity.member && !answers.contains { $0.peer.id == member.id }
@@ -205,7 +205,7 @@ public struct Repair {
     }
 
     /// False while the member knows none of its peers: the entries that named them may be destroyed.
-    private var hasHeardAll: Bool { isAlone || silentVoters.isEmpty && !answers.isEmpty }
+    private var hasHeardAll: Bool { isAlone || awaitedMembers.isEmpty && !answers.isEmpty }
 
     mutating func decide() {
         unanswered = []
@@ -284,7 +284,7 @@ public struct Repair {
         }
         if let verdict, now >= verdict.first + limits.repairPatience { result = .failure(.lost(verdict.loss)) }
         if hasHeardAll { return endRound("no intact copy yet of \(loss.summary)") }
-        let silent = silentVoters.map(\.name).sorted().joined(separator: ", ")
+        let silent = awaitedMembers.map(\.name).sorted().joined(separator: ", ")
         guard silent.isEmpty else { return endRound("waiting for a leader, or for \(silent)") }
         endRound(
             "waiting for another member to call. If the cluster does not list this member, move its data aside and join with an empty data "
