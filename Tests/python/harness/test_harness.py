@@ -65,7 +65,7 @@ def repository(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", f"{tmp_path}/scripts:{os.environ['PATH']}")
     shutil.copytree(ROOT / "Tests/python/harness", "Tests/python/harness", ignore=shutil.ignore_patterns("test_*"))
     for name in ("scripts/test", "scripts/build", "pytest.ini", ".ci/run", "Tests/python/conftest.py", "Tests/python/support/rig.py",
-                 "Tests/python/support/latency.py"):
+                 "Tests/python/support/latency.py", "Tests/python/support/expect.py"):
         write(name, (ROOT / name).read_text())
     write("Tests/python/support/stubs.py", "def directory(): return 'stubs'")
     Path(".venv").symlink_to(ROOT / ".venv")
