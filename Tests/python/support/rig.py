@@ -9,6 +9,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 from pathlib import Path
 
 from expect import eventually
@@ -20,6 +21,7 @@ CRASH = re.compile(r"(?:WARNING|ERROR): \w+Sanitizer|Fatal access conflict|Fatal
 # A port that is free now may belong to a member that has not started yet, or is about to restart.
 # Browsers refuse port 10080.
 PORTS_GIVEN = {10080}
+PORTS_LOCK = threading.Lock()
 # Goes before a command that may use default ports or foreign addresses. Its network has only a loopback interface (SIOCSIFFLAGS).
 OWN_NETWORK = ["unshare", "-Urn", sys.executable, "-Sc", """import fcntl, os, socket, struct, sys
 fcntl.ioctl(socket.socket(), 0x8914, struct.pack("16sH22x", b"lo", 1))
@@ -58,7 +60,8 @@ def is_free(port):
 
 
 def free_address():
-    return f"127.0.0.1:{free_ports(1)[0]}"
+    with PORTS_LOCK:
+        return f"127.0.0.1:{free_ports(1)[0]}"
 
 
 def environment(more=None):

@@ -1,0 +1,211 @@
+"""Runs a scenario against several clients at once, each behind a driver program.
+
+A driver calls its library as an application would, and contains no retries. Its one argument is JSON: `endpoints` (a list), `timeout`
+(seconds), and perhaps `ca`, `cert`, `key`, `user` and `password`. It logs the library's warnings to standard error, and exits when its
+input ends.
+
+Each line of input is a command, `{"id": 7, "op": "get", "key": "k"}`, and commands run concurrently. Each line of output has the `id` of
+its command. A command may print lines with an `event`, and ends with one that has a `result`, or an `error` and its `message`.
+
+    op             fields                    events                             result
+    get            key                                                          the value as text, or null
+    set            key, value                                                   null
+    append         key, value                                                   null
+    exists         key                                                          a boolean
+    set_if_absent  key, value                                                   a boolean
+    increment      key                                                          the new number
+    watch          prefix, from              change: key, value, revision
+    view           prefix                    view: entries (an object)
+    observe        name                      leader: value (null for nobody)
+    register       key, value, ttl           registered
+    lock           name, ttl, wait?, value?  held: token, key; lost             null, after `release`
+    release        target (a command's id)                                      null
+    cancel         target                                                       null
+    close                                                                       null
+
+`lock` stays inside the lock's block until `release`, or until the library reports the loss; it then prints `lost` before it leaves. Locks
+with the same `object` field reuse one lock object, if the library has such objects. With `nested`, the holder enters that object again.
+`cancel` is the language's own way to give up: Ctrl-C, a cancelled task, or an abort signal. A command that `cancel` or `close` ends may
+give a result or any error.
+
+The errors are Unavailable, OutcomeUnknown, Refused, Compacted, LockLost, LockTimeout, Cancelled, and Error for any other.
+"""
+
+import contextlib
+import functools
+import inspect
+import itertools
+import json
+import queue
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+import python_package
+from rig import PATIENCE, ROOT, Process
+
+HERE = Path(__file__).parent
+COMMANDS = {
+    "python": [sys.executable, HERE / "python_driver.py"],
+    "asyncio": [sys.executable, HERE / "asyncio_driver.py"],
+    "cli": [sys.executable, HERE / "cli_driver.py"],
+    "typescript": ["node", ROOT / "Tests/typescript/driver.mjs"],
+    "swift": [ROOT / ".build-library/debug/Driver"],
+}
+
+
+class Failed(Exception):
+    def __init__(self, line):
+        super().__init__(f"{line['error']}: {line['message']}")
+        self.kind = line["error"]
+
+
+class Command:
+    def __init__(self, driver, number):
+        self.driver, self.id, self.lines = driver, number, queue.Queue()
+
+    @property
+    def is_silent(self):
+        return self.lines.empty()
+
+    @property
+    def was_told_of_loss(self):
+        return any(line.get("event") == "lost" for line in list(self.lines.queue))
+
+    def next(self, seconds=PATIENCE):
+        """The next event, or the last line. An error is raised."""
+        try:
+            line = self.lines.get(timeout=seconds)
+        except queue.Empty:
+            self.driver.process.assert_running()
+            raise AssertionError(f"no output within {seconds} s") from None
+        if "error" in line:
+            raise Failed(line)
+        return line
+
+    def until(self, **fields):
+        """Skips events until one has these fields."""
+        while not fields.items() <= (line := self.next()).items():
+            assert "event" in line, f"ended before {fields}"
+        return line
+
+    def result(self):
+        while "result" not in (line := self.next()):
+            pass
+        return line["result"]
+
+    def fails(self, *kinds):
+        """Returns the message."""
+        with pytest.raises(Failed) as raised:
+            self.result()
+        assert raised.value.kind in kinds, str(raised.value)
+        return str(raised.value)
+
+    def ends(self):
+        with contextlib.suppress(Failed):
+            self.result()
+
+    def release(self):
+        self.driver.call("release", target=self.id)
+        self.result()
+
+    def cancel(self):
+        self.driver.call("cancel", target=self.id)
+        self.ends()
+
+
+class Driver:
+    """One client in a process of its own."""
+
+    serial = itertools.count(1)
+
+    def __init__(self, rig, name, endpoints, prefix=(), timeout=PATIENCE - 10, **settings):
+        argument = json.dumps(dict(settings, endpoints=list(endpoints), timeout=timeout))
+        environment = {"PYTHONPATH": python_package.SOURCE, "SWIFTWATER_PROGRAM": rig.binaries / "swiftwater"}
+        self.process = Process(rig, f"{name}-{next(self.serial)}", *prefix, *COMMANDS[name], argument, env=environment)
+        self.process.start(stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.commands, self.numbers = {}, itertools.count(1)
+        threading.Thread(target=self.read, daemon=True).start()
+
+    def read(self):
+        for line in map(json.loads, self.process.child.stdout):
+            self.commands[line["id"]].lines.put(line)
+
+    def start(self, op, **fields):
+        command = Command(self, next(self.numbers))
+        self.commands[command.id] = command
+        print(json.dumps(dict(fields, id=command.id, op=op)), file=self.process.child.stdin, flush=True)
+        return command
+
+    def call(self, op, **fields):
+        return self.start(op, **fields).result()
+
+    def watch(self, prefix, revision=1):
+        return self.start("watch", prefix=prefix, **{"from": revision})
+
+    def hold(self, name, ttl=10, **fields):
+        """Returns the command once it has the lock, with the lock's `token` and `key`."""
+        command = self.start("lock", name=name, ttl=ttl, **fields)
+        held = command.until(event="held")
+        command.token, command.key = held["token"], held["key"]
+        return command
+
+
+class Participant:
+    """One client's part in a scenario. Its keys begin with its `name`."""
+
+    def __init__(self, rig, name, all_names, barrier):
+        self.rig, self.name, self.all_names, self.barrier = rig, name, all_names, barrier
+
+    def connect(self, *through, endpoints=None, **settings):
+        """Starts a driver for the members or relays named, or for all members."""
+        if (hosts := self.rig.directory / f"hosts-{self.name}").exists():
+            settings["prefix"] = ["unshare", "-Urm", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', hosts]
+        return Driver(self.rig, self.name, endpoints or [each.endpoint for each in through or self.rig.members], **settings)
+
+    def publish(self, *numbers, to=None):
+        """For this client's drivers, or those of another, store.test and other.test get the addresses 127.0.0.NUMBER."""
+        lines = [f"127.0.0.{number} {name}\n" for number in numbers for name in ("store.test", "other.test")]
+        (self.rig.directory / f"hosts-{to or self.name}").write_text("".join(lines))
+
+    def together(self, action):
+        """Waits for all participants, of which one carries out the action."""
+        if self.barrier.wait() == 0:
+            action()
+        self.barrier.wait()
+
+
+def scenario(rule, **inexpressible):
+    """Runs a test's body side by side for each of the module's clients, except those named here with a reason."""
+    def decorate(body):
+        @functools.wraps(body)
+        def test(clients, **fixtures):
+            names = [name for name in clients if name not in inexpressible]
+            barrier = threading.Barrier(len(names))
+
+            def play(name):
+                try:
+                    body(Participant(fixtures["cluster"], name, names, barrier), **fixtures)
+                except threading.BrokenBarrierError:
+                    pass
+                except BaseException as error:
+                    barrier.abort()
+                    error.add_note(f"client: {name}; " + (f"rule {rule} of docs/use/clients.md" if rule else "a recipe"))
+                    raise
+
+            with ThreadPoolExecutor(len(names)) as pool:
+                list(pool.map(play, names))
+
+        me, *others = inspect.signature(body).parameters.values()
+        test.__signature__ = inspect.Signature([me.replace(name="clients"), *others])
+        test.inexpressible = inexpressible
+        return test
+    return decorate
+
+
+def scenarios_for(client, module):
+    """The tests of a module that this client can express, by name."""
+    return {name: test for name, test in vars(module).items() if name.startswith("test_") and client not in test.inexpressible}

@@ -1,0 +1,73 @@
+"""A load balancer between clients and members, whose links can misbehave."""
+
+import contextlib
+import itertools
+import math
+import socket
+import threading
+import time
+
+from rig import free_address
+
+
+class Relay:
+    """Gives each new connection to the next member. Its attributes may change at any time."""
+
+    def __init__(self, *members, rate=math.inf, endpoint=None):
+        self.endpoint = endpoint or free_address()
+        # Bytes a second, and seconds for each piece, in both directions.
+        self.rate, self.delay = rate, 0
+        self.is_silent = False
+        # A connection that has carried a request with these bytes loses all responses. It happens this many times.
+        self.deafening, self.times = b"", 0
+        # One connection is reset after this many bytes of responses.
+        self.cut_after = math.inf
+        host, port = self.endpoint.split(":")
+        listener = members[0].rig.enter_context(socket.create_server((host, int(port))))
+        threading.Thread(target=self.accept, args=(listener, members), daemon=True).start()
+
+    def lose_responses_to(self, text, times=math.inf):
+        self.deafening, self.times = text.encode(), times
+        return self
+
+    def accept(self, listener, members):
+        for member in itertools.cycle(members):
+            try:
+                client = listener.accept()[0]
+            except OSError:
+                return
+            try:
+                server = socket.create_connection(member.endpoint.split(":"))
+            except OSError:
+                client.close()
+                continue
+            is_deaf = threading.Event()
+            threading.Thread(target=self.pass_requests, args=(client, server, is_deaf), daemon=True).start()
+            threading.Thread(target=self.pass_responses, args=(server, client, is_deaf), daemon=True).start()
+
+    def pieces(self, source, target):
+        with contextlib.suppress(OSError):
+            while data := source.recv(16384):
+                time.sleep(self.delay + len(data) / self.rate)
+                if not self.is_silent:
+                    yield data
+        if not self.is_silent:
+            target.shutdown(socket.SHUT_RDWR)
+
+    def pass_requests(self, client, server, is_deaf):
+        with contextlib.suppress(OSError):
+            for data in self.pieces(client, server):
+                if self.times and self.deafening in data:
+                    self.times -= 1
+                    is_deaf.set()
+                server.sendall(data)
+
+    def pass_responses(self, server, client, is_deaf):
+        sent = 0
+        with contextlib.suppress(OSError):
+            for data in self.pieces(server, client):
+                if (sent := sent + len(data)) > self.cut_after:
+                    self.cut_after = math.inf
+                    client.shutdown(socket.SHUT_RDWR)
+                if not is_deaf.is_set():
+                    client.sendall(data)
