@@ -3,7 +3,11 @@
 #include <err.h>
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/grpc.h>
+#if __has_include(<grpc/credentials.h>)
+#include <grpc/credentials.h>
+#else
 #include <grpc/grpc_security.h>
+#endif
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -96,7 +100,8 @@ int main(int argc, char **argv) {
         id.session_id = session->session_id;
         id.sequence = number;
         id.lowest_awaited = number;
-        Swiftwater__V1__AppendRequest request = SWIFTWATER__V1__APPEND_REQUEST__INIT;
+        Swiftwater__V1__AppendRequest request;
+        swiftwater__v1__append_request__init(&request);
         request.key = (ProtobufCBinaryData){strlen(key), (uint8_t *)key};
         request.addition_case = SWIFTWATER__V1__APPEND_REQUEST__ADDITION_ITEM;
         request.item = item;
