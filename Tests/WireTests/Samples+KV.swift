@@ -114,10 +114,11 @@ extension Random {
 
     mutating func watchResponse(_ codec: Wire.Codec) -> Sample {
         let message = Wire.WatchMessage(
-            revision: revision(), changes: (0..<below(5)).map { _ in change() }, compacted: bool() ? nil : max(1, revision()))
+            revision: revision(), changes: (0..<below(5)).map { _ in change() }, compacted: bool() ? nil : max(1, revision()),
+            cluster: ClusterID(number()))
         let fields: [String: Any] = [
             "revision": json(message.revision), "changes": message.changes.map { json($0) },
-            "compacted_revision": json(message.compacted ?? 0),
+            "compacted_revision": json(message.compacted ?? 0), "cluster_id": json(message.cluster.rawValue),
         ]
         return Sample("WatchResponse", codec.encode(message), fields) { try decoding($0, codec.decodeWatchResponse) == message }
     }

@@ -24,7 +24,7 @@ extension Random {
                 key: key(), value: withValues ? value() : .data(Bytes()), created: number(), modified: number(), version: number(),
                 lease: number())
         }
-        let page = Wire.RangePage(entries: entries, revision: revision(), count: number())
+        let page = Wire.RangePage(entries: entries, revision: revision(), count: number(), cluster: ClusterID(number()))
         let found = entries.map { entry in
             merged(
                 [
@@ -33,8 +33,9 @@ extension Random {
                 ], withValues ? ["value": json(entry.value)] : [:])
         }
         return Sample(
-            "RangeResponse", codec.encodeRange(entries, withValues: withValues, count: page.count, revision: page.revision),
-            ["entries": found, "revision": json(page.revision), "count": json(page.count)]
+            "RangeResponse",
+            codec.encodeRange(entries, withValues: withValues, count: page.count, revision: page.revision, cluster: page.cluster),
+            ["entries": found, "revision": json(page.revision), "count": json(page.count), "cluster_id": json(page.cluster.rawValue)]
         ) { try decoding($0, codec.decodeRangeResponse) == page }
     }
 }

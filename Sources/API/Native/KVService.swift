@@ -28,7 +28,8 @@ enum KVService {
             let request = try call.codec.decodeWatch(message)
             let wanted = WatchRequest(request.keys, wantsBefore: request.wantsBefore, only: request.only)
             call.store.watch(call, wanted, from: request.from) { news in
-                for message in news.encoded(as: .native, by: { [call.codec.encode(Wire.WatchMessage($0))] }) { call.send(message) }
+                let messages = news.encoded(as: .native) { [call.codec.encode(Wire.WatchMessage($0, in: call.store.cluster.id))] }
+                for message in messages { call.send(message) }
             }
         }
     }
@@ -66,7 +67,9 @@ enum KVService {
         let scan = KeyScan(request.keys, startAfter: request.after, limit: request.limit, at: request.revision)
         let withValues = request.content == .values
         list(call, scan, request.content == .count ? .count : withValues ? .entriesWithValues : .entries, request.consistency) {
-            call.codec.encodeRange($0.entries, withValues: withValues, count: UInt64($0.count), revision: $1, header: $2)
+            let cluster = $0.isFirst ? call.store.cluster.id : 0
+            return call.codec.encodeRange(
+                $0.entries, withValues: withValues, count: UInt64($0.count), revision: $1, cluster: cluster, header: $2)
         }
     }
 
@@ -97,8 +100,8 @@ extension Wire.Consistency {
 }
 
 extension Wire.WatchMessage {
-    fileprivate init(_ news: WatchNews) {
-        self.init(revision: news.revision, changes: news.changes)
+    fileprivate init(_ news: WatchNews, in cluster: ClusterID) {
+        self.init(revision: news.revision, changes: news.changes, cluster: cluster)
         if case .compacted(let earliest) = news.ending { compacted = earliest }
     }
 }

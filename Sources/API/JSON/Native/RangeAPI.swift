@@ -13,7 +13,7 @@ enum RangeAPI {
             // Counting millions of keys in the history takes long. Without a leader the store still fails the call.
             call.web.cancelDeadline()
             call.store.list(call, scan, .count, asked.freshness) {
-                call.respond(["count": $0.count, "revision": $0.revision, "header": $0.age?.header])
+                call.respond(["count": $0.count, "revision": $0.revision, "cluster_id": call.clusterID, "header": $0.age?.header])
             }
         }
     }
@@ -36,11 +36,18 @@ enum RangeAPI {
             let items: JSONObject =
                 content == .names
                 ? ["keys": Array(names.prefix(most))]
-                : ["entries": JSONOutput.each(entries.prefix(most)) { $0.fields(withValue: content == .entriesWithValues) }]
+                : [
+                    "entries": JSONOutput.each(entries.prefix(most)) { $0.fields(withValue: content == .entriesWithValues) },
+                    "cluster_id": call.clusterID,
+                ]
             call.respond(
                 items + ["more": !slice.isLast || count > most, "revision": slice.revision, "header": slice.age?.header], holding: held)
         }
     }
+}
+
+extension Call {
+    var clusterID: JSONIdentity { JSONIdentity(store.cluster.id.rawValue) }
 }
 
 private struct JSONRange: JSONReadable {

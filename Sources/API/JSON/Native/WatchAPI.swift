@@ -13,14 +13,15 @@ enum WatchAPI {
         let web = call.web
         let (request, from) = try Self.request(web.asked)
         guard web.http.wantsBody else { return web.beginEvents() }
+        let cluster = call.clusterID
         call.store.watch(call, request, from: from, began: web.beginEvents) { shared in
             let held = shared.news.changes.reduce(0) { $0 + MemoryLayout<KeyChange>.stride + $1.size }
             guard held <= GatewayLimits.loopBytes else {
-                web.writer.append(.value(event(of: shared.news)), holding: held)
+                web.writer.append(.value(event(of: shared.news, in: cluster)), holding: held)
                 return web.writer.flush()
             }
             let texts = shared.encoded(as: .json) { news in
-                var event = event(of: news)
+                var event = event(of: news, in: cluster)
                 return [event.next(upTo: .max)]
             }
             for text in texts { web.send(text: text) }
@@ -56,10 +57,10 @@ enum WatchAPI {
     }
 
     /// `id`: the revision up to which all is told. Behind what is compacted a browser goes on by itself.
-    private static func event(of news: WatchNews) -> JSONStream {
+    private static func event(of news: WatchNews, in cluster: JSONIdentity) -> JSONStream {
         let compacted: UInt64? = if case .compacted(let earliest) = news.ending { earliest } else { nil }
         let head = compacted.map { "id: \($0)\nevent: compacted\n" } ?? "id: \(news.revision)\n"
-        let data: JSONObject = ["revision": news.revision, "changes": news.changes, "compacted_revision": compacted]
+        let data: JSONObject = ["revision": news.revision, "changes": news.changes, "compacted_revision": compacted, "cluster_id": cluster]
         return JSONStream(data.json, prefix: head + "data: ", suffix: "\n\n")
     }
 }

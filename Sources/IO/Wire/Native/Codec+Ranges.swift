@@ -49,11 +49,14 @@ extension Wire {
         /// Of the store that has these keys; only the first message tells.
         public var revision: UInt64
         public var count: UInt64
+        /// In the first message only; 0 if the member does not report it.
+        public var cluster: ClusterID
 
-        public init(entries: [KeyEntry], revision: UInt64, count: UInt64) {
+        public init(entries: [KeyEntry], revision: UInt64, count: UInt64, cluster: ClusterID = 0) {
             self.entries = entries
             self.revision = revision
             self.count = count
+            self.cluster = cluster
         }
     }
 }
@@ -80,14 +83,16 @@ extension Wire.Codec {
         }
     }
 
-    /// One message of the stream that answers Range; `revision` and `header` stand in the first.
+    /// One message of the stream that answers Range; `revision`, `cluster` and `header` are in the first.
     public func encodeRange(
-        _ entries: [KeyEntry], withValues: Bool = true, count: UInt64 = 0, revision: UInt64 = 0, header: Wire.ResponseHeader? = nil
+        _ entries: [KeyEntry], withValues: Bool = true, count: UInt64 = 0, revision: UInt64 = 0, cluster: ClusterID = 0,
+        header: Wire.ResponseHeader? = nil
     ) -> Bytes {
         withExtendedLifetime(entries) {
             let message = arena.make(swiftwater__v1__range_response__init)
             (message.pointee.n_entries, message.pointee.entries) = build(entries.map { build($0, withValue: withValues) })
             (message.pointee.revision, message.pointee.count) = (revision, count)
+            message.pointee.cluster_id = cluster.rawValue
             message.pointee.header = build(header)
             return pack(message)
         }
@@ -109,7 +114,7 @@ extension Wire.Codec {
             var entries: [KeyEntry] = []
             entries.reserveCapacity(response.n_entries)
             for place in 0..<response.n_entries { entries.append(try response.entries[place]!.pointee.entry) }
-            return Wire.RangePage(entries: entries, revision: response.revision, count: response.count)
+            return Wire.RangePage(entries: entries, revision: response.revision, count: response.count, cluster: ClusterID(response.cluster_id))
         }
     }
 }

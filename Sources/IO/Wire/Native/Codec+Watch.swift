@@ -27,11 +27,14 @@ extension Wire {
         public var changes: [KeyChange]
         /// What was asked for is compacted, and this is the earliest revision that can be read.
         public var compacted: UInt64?
+        /// 0 if the member does not report it.
+        public var cluster: ClusterID
 
-        public init(revision: UInt64, changes: [KeyChange] = [], compacted: UInt64? = nil) {
+        public init(revision: UInt64, changes: [KeyChange] = [], compacted: UInt64? = nil, cluster: ClusterID = 0) {
             self.revision = revision
             self.changes = changes
             self.compacted = compacted
+            self.cluster = cluster
         }
     }
 }
@@ -84,6 +87,7 @@ extension Wire.Codec {
             let message = arena.make(swiftwater__v1__watch_response__init)
             message.pointee.revision = news.revision
             message.pointee.compacted_revision = news.compacted ?? 0
+            message.pointee.cluster_id = news.cluster.rawValue
             (message.pointee.n_changes, message.pointee.changes) = build(news.changes.map { build($0) })
             return pack(message)
         }
@@ -112,7 +116,7 @@ extension Wire.Codec {
             for place in 0..<response.n_changes { changes.append(try response.changes[place]!.pointee.change) }
             return Wire.WatchMessage(
                 revision: response.revision, changes: changes,
-                compacted: response.compacted_revision == 0 ? nil : response.compacted_revision)
+                compacted: response.compacted_revision == 0 ? nil : response.compacted_revision, cluster: ClusterID(response.cluster_id))
         }
     }
 }

@@ -287,18 +287,20 @@ class RangeRequest(_message.Message):
     def __init__(self, prefix: _Optional[bytes] = ..., span: _Optional[_Union[KeySpan, _Mapping]] = ..., key: _Optional[bytes] = ..., start_after: _Optional[bytes] = ..., limit: _Optional[int] = ..., keys_only: bool = ..., at_revision: _Optional[int] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., count_only: bool = ...) -> None: ...
 
 class RangeResponse(_message.Message):
-    __slots__ = ["count", "entries", "header", "more", "revision"]
+    __slots__ = ["cluster_id", "count", "entries", "header", "more", "revision"]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     HEADER_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: int
     count: int
     entries: _containers.RepeatedCompositeFieldContainer[KeyValue]
     header: ResponseHeader
     more: bool
     revision: int
-    def __init__(self, entries: _Optional[_Iterable[_Union[KeyValue, _Mapping]]] = ..., revision: _Optional[int] = ..., count: _Optional[int] = ..., more: bool = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ...) -> None: ...
+    def __init__(self, entries: _Optional[_Iterable[_Union[KeyValue, _Mapping]]] = ..., revision: _Optional[int] = ..., count: _Optional[int] = ..., more: bool = ..., cluster_id: _Optional[int] = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ...) -> None: ...
 
 class RequestId(_message.Message):
     __slots__ = ["lowest_awaited", "sequence", "session_id"]
@@ -422,14 +424,16 @@ class WatchRequest(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., prefix: _Optional[bytes] = ..., span: _Optional[_Union[KeySpan, _Mapping]] = ..., from_revision: _Optional[int] = ..., with_previous: bool = ..., only: _Optional[_Union[WatchRequest.Only, str]] = ...) -> None: ...
 
 class WatchResponse(_message.Message):
-    __slots__ = ["changes", "compacted_revision", "revision"]
+    __slots__ = ["changes", "cluster_id", "compacted_revision", "revision"]
     CHANGES_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     COMPACTED_REVISION_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     changes: _containers.RepeatedCompositeFieldContainer[Change]
+    cluster_id: int
     compacted_revision: int
     revision: int
-    def __init__(self, revision: _Optional[int] = ..., changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., compacted_revision: _Optional[int] = ...) -> None: ...
+    def __init__(self, revision: _Optional[int] = ..., changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., compacted_revision: _Optional[int] = ..., cluster_id: _Optional[int] = ...) -> None: ...
 
 class Consistency(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

@@ -2794,7 +2794,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__range_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__range_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__range_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor swiftwater__v1__range_response__field_descriptors[6] =
 {
   {
     "entries",
@@ -2845,6 +2845,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__range_response__field_desc
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "cluster_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__RangeResponse, cluster_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "header",
     15,
     PROTOBUF_C_LABEL_NONE,
@@ -2858,17 +2870,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__range_response__field_desc
   },
 };
 static const unsigned swiftwater__v1__range_response__field_indices_by_name[] = {
+  4,   /* field[4] = cluster_id */
   2,   /* field[2] = count */
   0,   /* field[0] = entries */
-  4,   /* field[4] = header */
+  5,   /* field[5] = header */
   3,   /* field[3] = more */
   1,   /* field[1] = revision */
 };
 static const ProtobufCIntRange swiftwater__v1__range_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 15, 4 },
-  { 0, 5 }
+  { 15, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__range_response__descriptor =
 {
@@ -2878,7 +2891,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__range_response__descriptor =
   "Swiftwater__V1__RangeResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__RangeResponse),
-  5,
+  6,
   swiftwater__v1__range_response__field_descriptors,
   swiftwater__v1__range_response__field_indices_by_name,
   2,  swiftwater__v1__range_response__number_ranges,
@@ -3926,7 +3939,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__watch_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__watch_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__watch_response__field_descriptors[3] =
+static const ProtobufCFieldDescriptor swiftwater__v1__watch_response__field_descriptors[4] =
 {
   {
     "revision",
@@ -3964,16 +3977,29 @@ static const ProtobufCFieldDescriptor swiftwater__v1__watch_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "cluster_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__WatchResponse, cluster_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__watch_response__field_indices_by_name[] = {
   1,   /* field[1] = changes */
+  3,   /* field[3] = cluster_id */
   2,   /* field[2] = compacted_revision */
   0,   /* field[0] = revision */
 };
 static const ProtobufCIntRange swiftwater__v1__watch_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__watch_response__descriptor =
 {
@@ -3983,7 +4009,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__watch_response__descriptor =
   "Swiftwater__V1__WatchResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__WatchResponse),
-  3,
+  4,
   swiftwater__v1__watch_response__field_descriptors,
   swiftwater__v1__watch_response__field_indices_by_name,
   1,  swiftwater__v1__watch_response__number_ranges,

@@ -546,13 +546,17 @@ struct  Swiftwater__V1__RangeResponse
    */
   protobuf_c_boolean more;
   /*
+   * In the first message of KV.Range only. See WatchResponse.
+   */
+  uint64_t cluster_id;
+  /*
    * Of a LOCAL read, in the first message.
    */
   Swiftwater__V1__ResponseHeader *header;
 };
 #define SWIFTWATER__V1__RANGE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__range_response__descriptor) \
-    , 0,NULL, 0, 0, 0, NULL }
+    , 0,NULL, 0, 0, 0, 0, NULL }
 
 
 typedef enum {
@@ -893,10 +897,15 @@ struct  Swiftwater__V1__WatchResponse
    * Not 0: what was asked for is compacted, and this is the earliest revision that can be read. Read the keys, and watch from there.
    */
   uint64_t compacted_revision;
+  /*
+   * In every message; 0 if unknown, as from older members. It changes when the store is wiped, restored, forced or rebuilt. Revisions of
+   * different clusters are unrelated, so a client that sees another ID must read the keys again.
+   */
+  uint64_t cluster_id;
 };
 #define SWIFTWATER__V1__WATCH_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__watch_response__descriptor) \
-    , 0, 0,NULL, 0 }
+    , 0, 0,NULL, 0, 0 }
 
 
 /*
