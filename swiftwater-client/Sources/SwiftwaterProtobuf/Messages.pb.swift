@@ -1,4 +1,4 @@
-// Made by scripts/generate-library-proto from definitions with SHA-256 c45698602eb25d2b5f1da16dcf67bf9613ea42d0061df9fc69c48cf6fb6bd64a.
+// Made by scripts/generate-library-proto from definitions with SHA-256 f994d63bdef04c127250d22ff5c4520a9530de109294facdabca8376571e27e0.
 // DO NOT EDIT.
 // swift-format-ignore-file
 // swiftlint:disable all
@@ -555,6 +555,8 @@ package nonisolated struct ProtoRangeResponse: Sendable {
   package var count: UInt64 = 0
 
   package var more: Bool = false
+
+  package var clusterID: UInt64 = 0
 
   package var header: ProtoResponseHeader {
     get {_header ?? ProtoResponseHeader()}
@@ -1166,6 +1168,8 @@ package nonisolated struct ProtoWatchResponse: Sendable {
   package var changes: [ProtoChange] = []
 
   package var compactedRevision: UInt64 = 0
+
+  package var clusterID: UInt64 = 0
 
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -2379,7 +2383,7 @@ nonisolated extension ProtoRangeRequest: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension ProtoRangeResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".RangeResponse"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}entries\0\u{1}revision\0\u{1}count\0\u{1}more\0\u{2}\u{b}header\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}entries\0\u{1}revision\0\u{1}count\0\u{1}more\0\u{3}cluster_id\0\u{2}\u{a}header\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2391,6 +2395,7 @@ nonisolated extension ProtoRangeResponse: SwiftProtobuf.Message, SwiftProtobuf._
       case 2: try { try decoder.decodeSingularUInt64Field(value: &self.revision) }()
       case 3: try { try decoder.decodeSingularUInt64Field(value: &self.count) }()
       case 4: try { try decoder.decodeSingularBoolField(value: &self.more) }()
+      case 5: try { try decoder.decodeSingularFixed64Field(value: &self.clusterID) }()
       case 15: try { try decoder.decodeSingularMessageField(value: &self._header) }()
       default: break
       }
@@ -2414,6 +2419,9 @@ nonisolated extension ProtoRangeResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if self.more != false {
       try visitor.visitSingularBoolField(value: self.more, fieldNumber: 4)
     }
+    if self.clusterID != 0 {
+      try visitor.visitSingularFixed64Field(value: self.clusterID, fieldNumber: 5)
+    }
     try { if let v = self._header {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 15)
     } }()
@@ -2425,6 +2433,7 @@ nonisolated extension ProtoRangeResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.revision != rhs.revision {return false}
     if lhs.count != rhs.count {return false}
     if lhs.more != rhs.more {return false}
+    if lhs.clusterID != rhs.clusterID {return false}
     if lhs._header != rhs._header {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
@@ -3381,7 +3390,7 @@ nonisolated extension ProtoWatchRequest.Only: SwiftProtobuf._ProtoNameProviding 
 
 nonisolated extension ProtoWatchResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".WatchResponse"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}revision\0\u{1}changes\0\u{3}compacted_revision\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}revision\0\u{1}changes\0\u{3}compacted_revision\0\u{3}cluster_id\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -3392,6 +3401,7 @@ nonisolated extension ProtoWatchResponse: SwiftProtobuf.Message, SwiftProtobuf._
       case 1: try { try decoder.decodeSingularUInt64Field(value: &self.revision) }()
       case 2: try { try decoder.decodeRepeatedMessageField(value: &self.changes) }()
       case 3: try { try decoder.decodeSingularUInt64Field(value: &self.compactedRevision) }()
+      case 4: try { try decoder.decodeSingularFixed64Field(value: &self.clusterID) }()
       default: break
       }
     }
@@ -3407,6 +3417,9 @@ nonisolated extension ProtoWatchResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if self.compactedRevision != 0 {
       try visitor.visitSingularUInt64Field(value: self.compactedRevision, fieldNumber: 3)
     }
+    if self.clusterID != 0 {
+      try visitor.visitSingularFixed64Field(value: self.clusterID, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -3414,6 +3427,7 @@ nonisolated extension ProtoWatchResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.revision != rhs.revision {return false}
     if lhs.changes != rhs.changes {return false}
     if lhs.compactedRevision != rhs.compactedRevision {return false}
+    if lhs.clusterID != rhs.clusterID {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
