@@ -3,19 +3,17 @@
     with swiftwater.Client("n1:7401,n2:7401,n3:7401") as db:
         db.set("greeting", "hello")
 
-`swiftwater.v1` holds the generated gRPC stubs.
+`swiftwater.aio` has the same client for asyncio, and `swiftwater.v1` holds the generated gRPC stubs.
 """
 
-from . import txn
-from ._admin import Member, Members, Users
-from ._client import Client
-from ._errors import Compacted, Error, LeaseLost, LockLost, LockTimeout, OutcomeUnknown, Refused, Unavailable
-from ._lease import Lease
-from ._lock import Lock
+from . import aio, txn
+from ._admin import Member
+from ._blocking import Client, Lease, Lock, Members, Observer, Registration, Users, View, Watch
+from ._errors import Compacted, Error, LeaseLost, LockLost, LockTimeout, OutcomeUnknown, Refused, StoreReplaced, Unavailable
 from ._values import Change, Entry, Listing
-from ._watch import Watch
 
 __all__ = [
     "Change", "Client", "Compacted", "Entry", "Error", "Lease", "LeaseLost", "Listing", "Lock", "LockLost", "LockTimeout", "Member",
-    "Members", "OutcomeUnknown", "Refused", "Unavailable", "Users", "Watch", "txn",
+    "Members", "Observer", "OutcomeUnknown", "Refused", "Registration", "StoreReplaced", "Unavailable", "Users", "View", "Watch", "aio",
+    "txn",
 ]

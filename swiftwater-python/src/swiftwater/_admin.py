@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from time import monotonic
 from typing import Any, Literal, cast
 
+from ._connection import Connection, Metadata
 from ._errors import OutcomeUnknown, Unavailable
 from ._retry import Retry
 from ._transport import Transport
@@ -14,10 +16,13 @@ from .v1 import auth_pb2 as auth
 from .v1 import cluster_pb2 as cluster
 
 
-def _call_once(transport: Transport, name: str, request: Any, deadline: float) -> Any:
+async def _call_once(transport: Transport, name: str, request: Any, deadline: float) -> tuple[Connection, Any]:
     """No session covers these calls, so a read finds a member that answers before they are sent."""
-    transport.call("Cluster/Status", cluster.StatusRequest(), Retry(deadline))
-    return transport.call(name, request, Retry(deadline, "once", patience=3600))
+    async def attempt(to: Connection, timeout: float, metadata: Metadata) -> tuple[Connection, Any]:
+        return to, await to.call(name, request, timeout, metadata)
+
+    await transport.call("Cluster/Status", cluster.StatusRequest(), Retry(deadline))
+    return await transport.run(attempt, Retry(deadline, "once", patience=3600))
 
 
 @dataclass(frozen=True)
@@ -29,99 +34,105 @@ class Member:
     priority: int = 0
 
 
-class Members:
+class Administration:
+    def __init__(self, transport: Callable[[], Transport]) -> None:
+        self._current_transport = transport
+
+    @property
+    def _transport(self) -> Transport:
+        return self._current_transport()
+
+
+class Members(Administration):
     """`Client.members`. Changes need an administrator."""
 
-    def __init__(self, transport: Transport) -> None:
-        self._transport = transport
-
-    def status(self) -> cluster.StatusResponse:
+    async def status(self) -> cluster.StatusResponse:
         """The view of the member that answers, with its verdict on the cluster's `health`."""
-        return cast(cluster.StatusResponse, self._transport.call("Cluster/Status", cluster.StatusRequest()))
+        return cast(cluster.StatusResponse, await self._transport.call("Cluster/Status", cluster.StatusRequest()))
 
-    def list(self) -> list[Member]:
-        status = self.status()
+    async def list(self) -> list[Member]:
+        status = await self.status()
         members = sorted(status.members, key=lambda each: each.name)
         return [Member(each.name, each.address, each.voter, each.name == status.leader, each.priority) for each in members]
 
-    def add(self, name: str, address: str, *, learner: bool = False) -> None:
+    async def add(self, name: str, address: str, *, learner: bool = False) -> None:
         """Adds a server that runs with --join, or makes a learner a voter."""
-        self._change("Cluster/AddServer", cluster.AddServerRequest(name=name, address=address, learner=learner))
+        await self._change("Cluster/AddServer", cluster.AddServerRequest(name=name, address=address, learner=learner))
 
-    def remove(self, name: str) -> None:
-        self._change("Cluster/RemoveServer", cluster.RemoveServerRequest(name=name))
+    async def remove(self, name: str) -> None:
+        await self._change("Cluster/RemoveServer", cluster.RemoveServerRequest(name=name))
 
-    def set_priority(self, name: str, priority: int) -> None:
+    async def set_priority(self, name: str, priority: int) -> None:
         """The healthy voter with the highest priority, from 0 to 255, leads."""
         if not 0 <= priority <= 255:
             raise ValueError(f"a priority must be from 0 to 255, not {priority}")
-        self._change("Cluster/SetMember", cluster.SetMemberRequest(name=name, priority=priority))
+        await self._change("Cluster/SetMember", cluster.SetMemberRequest(name=name, priority=priority))
 
-    def promote(self, name: str) -> None:
+    async def promote(self, name: str) -> None:
         """Returns once the learner has caught up and votes."""
-        self._change("Cluster/SetMember", cluster.SetMemberRequest(name=name, voter=True))
+        await self._change("Cluster/SetMember", cluster.SetMemberRequest(name=name, voter=True))
 
-    def demote(self, name: str) -> None:
-        self._change("Cluster/SetMember", cluster.SetMemberRequest(name=name, voter=False))
+    async def demote(self, name: str) -> None:
+        await self._change("Cluster/SetMember", cluster.SetMemberRequest(name=name, voter=False))
 
-    def transfer_leadership(self, name: str) -> None:
-        self._change("Cluster/TransferLeadership", cluster.TransferLeadershipRequest(name=name))
+    async def transfer_leadership(self, name: str) -> None:
+        await self._change("Cluster/TransferLeadership", cluster.TransferLeadershipRequest(name=name))
 
-    def _change(self, name: str, request: Any) -> None:
+    async def _change(self, name: str, request: Any) -> None:
         deadline = monotonic() + self._transport.timeout
-        while (response := _call_once(self._transport, name, request, deadline)).status == cluster.CHANGE_STATUS_NOT_LEADER:
-            self._transport.leave(self._transport.preferred)
-            self._transport.closed.wait(0.1)
+        while True:
+            connection, response = await _call_once(self._transport, name, request, deadline)
+            if response.status != cluster.CHANGE_STATUS_NOT_LEADER:
+                break
+            self._transport.leave(connection.name, connection)
+            await self._transport.pause(0.1, deadline)
             if monotonic() >= deadline:
                 raise Unavailable(f"no member could pass the change on to the leader ({response.leader_hint or 'none is known'})")
         if response.status != cluster.CHANGE_STATUS_OK:
             raise OutcomeUnknown(f"the change is not complete: {response.message}")
 
 
-class Users:
+class Users(Administration):
     """`Client.users`. Once authentication is on, these calls need the role `root`."""
 
-    def __init__(self, transport: Transport) -> None:
-        self._transport = transport
-
-    def list(self) -> dict[str, list[str]]:
+    async def list(self) -> dict[str, list[str]]:
         """The roles of each user."""
-        response = self._transport.call("Auth/DescribeAuth", auth.DescribeAuthRequest(all=True))
+        response = await self._transport.call("Auth/DescribeAuth", auth.DescribeAuthRequest(all=True))
         return {user.name: [*user.roles] for user in response.users}
 
-    def add(self, user: str, password: str = "") -> None:
+    async def add(self, user: str, password: str = "") -> None:
         """A user without a password needs a certificate."""
-        self._change("ADD_USER", user=user, password=password)
+        await self._change("ADD_USER", user=user, password=password)
 
-    def delete(self, user: str) -> None:
-        self._change("DELETE_USER", user=user)
+    async def delete(self, user: str) -> None:
+        await self._change("DELETE_USER", user=user)
 
-    def set_password(self, user: str, password: str) -> None:
-        self._change("SET_PASSWORD", user=user, password=password)
+    async def set_password(self, user: str, password: str) -> None:
+        await self._change("SET_PASSWORD", user=user, password=password)
 
-    def grant(self, user: str, role: str) -> None:
-        self._change("GRANT_ROLE", user=user, role=role)
+    async def grant(self, user: str, role: str) -> None:
+        await self._change("GRANT_ROLE", user=user, role=role)
 
-    def revoke(self, user: str, role: str) -> None:
-        self._change("REVOKE_ROLE", user=user, role=role)
+    async def revoke(self, user: str, role: str) -> None:
+        await self._change("REVOKE_ROLE", user=user, role=role)
 
-    def add_role(self, role: str) -> None:
-        self._change("ADD_ROLE", role=role)
+    async def add_role(self, role: str) -> None:
+        await self._change("ADD_ROLE", role=role)
 
-    def delete_role(self, role: str) -> None:
-        self._change("DELETE_ROLE", role=role)
+    async def delete_role(self, role: str) -> None:
+        await self._change("DELETE_ROLE", role=role)
 
-    def permit(self, role: str, access: Literal["read", "write", "readwrite"], prefix: Data) -> None:
+    async def permit(self, role: str, access: Literal["read", "write", "readwrite"], prefix: Data) -> None:
         start = to_bytes(prefix)
         stem = start.rstrip(b"\xff")
         end = stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0"
         kind = "PERMISSION_KIND_" + access.upper().replace("READWRITE", "READ_WRITE")
-        self._change("GRANT_PERMISSION", role=role, permission=auth.Permission(kind=kind, key=start or b"\0", range_end=end))
+        await self._change("GRANT_PERMISSION", role=role, permission=auth.Permission(kind=kind, key=start or b"\0", range_end=end))
 
-    def set_authentication(self, enabled: bool) -> None:
+    async def set_authentication(self, enabled: bool) -> None:
         """Enabling it needs a user `root` with the role `root`."""
-        self._change("ENABLE" if enabled else "DISABLE")
+        await self._change("ENABLE" if enabled else "DISABLE")
 
-    def _change(self, action: str, **fields: Any) -> None:
+    async def _change(self, action: str, **fields: Any) -> None:
         request = auth.ChangeAuthRequest(action=f"AUTH_ACTION_{action}", **fields)
-        _call_once(self._transport, "Auth/ChangeAuth", request, monotonic() + self._transport.timeout)
+        await _call_once(self._transport, "Auth/ChangeAuth", request, monotonic() + self._transport.timeout)

@@ -1,158 +1,175 @@
+"""The calls of both clients. `swiftwater.aio` offers them as they are, and `swiftwater.Client` runs them to their end."""
+
 from __future__ import annotations
 
 import math
-import os
-import threading
-import weakref
+import random
+import re
 from collections.abc import Callable, Iterable
-from pathlib import Path
 from time import monotonic
-from typing import Union
-
-import grpc
+from typing import TypeVar
 
 from . import txn
 from ._admin import Members, Users
-from ._endpoint import Endpoint
-from ._errors import LeaseLost, LockTimeout
+from ._errors import Refused, Unavailable
 from ._lease import Lease
 from ._lock import Lock
+from ._registration import Registration
+from ._runtime import Runtime
+from ._settings import File, Settings
 from ._transport import Transport
 from ._values import Consistency, Data, Entry, Listing, NewValue, Value, decode_entry, decode_optional, select, to_bytes
+from ._view import Observer, View
 from ._watch import Watch
-from .v1 import auth_pb2
 from .v1 import kv_pb2 as kv
 
-File = Union[str, os.PathLike[str], None]
+C = TypeVar("C", bound="Client")
 
 
 class Client:
-    """A connection to a cluster, which threads may share.
+    _runtime: Callable[[], Runtime]
 
-    `endpoints` lists the members, as in "n1:7401,n2:7401". Each call tries them in turn for `timeout` seconds, or forever if it is None.
-    `ca`, `cert` and `key` name PEM files, and enable TLS. A user is identified by that certificate, by `user` and `password`, or by a
-    `token`.
-    """
+    def __init__(self, endpoints: str | Iterable[str] | None = None, *, timeout: float | None = 30, ca: File = None, cert: File = None,
+                 key: File = None, user: str | None = None, password: str | None = None, token: str | None = None) -> None:
+        self._settings = Settings(endpoints, timeout, ca, cert, key, user, password, token)
+        self._newest = Transport(type(self)._runtime(), self._settings)
+        self.members = Members(lambda: self._transport)
+        self.users = Users(lambda: self._transport)
 
-    def __init__(self, endpoints: str | Iterable[str], *, timeout: float | None = 30, ca: File = None, cert: File = None, key: File = None,
-                 user: str | None = None, password: str | None = None, token: str | None = None) -> None:
-        addresses = [each.strip() for each in (endpoints.split(",") if isinstance(endpoints, str) else endpoints) if each.strip()]
-        if not addresses:
-            raise ValueError("a client needs at least one endpoint")
-        if (cert is None) != (key is None) or (user is None) != (password is None):
-            raise ValueError("cert and key must be given together, and so must user and password")
-        if timeout is not None and not timeout > 0:
-            raise ValueError(f"timeout must be positive or None, not {timeout!r}")
-        credentials = None
-        if ca is not None or cert is not None or any(each.startswith("https://") for each in addresses):
-            credentials = grpc.ssl_channel_credentials(*(None if file is None else Path(file).read_bytes() for file in (ca, key, cert)))
-        login = None if user is None else auth_pb2.SignInRequest(user=user, password=password)
-        self._transport = Transport([Endpoint(each, credentials) for each in addresses], timeout or math.inf, login, token)
-        self._leases: weakref.WeakSet[Lease] = weakref.WeakSet()
-        self._mutex = threading.Lock()
-        self.members = Members(self._transport)
-        self.users = Users(self._transport)
+    @property
+    def _transport(self) -> Transport:
+        """After a fork, or on a new event loop, the client starts afresh, with a session of its own."""
+        transport = self._newest
+        if transport.runtime.foreign_owner() and not transport.is_closing:
+            transport.runtime.abandon(transport)
+            self._newest = Transport(type(self)._runtime(), self._settings)
+        return self._newest
 
-    def __enter__(self) -> Client:
+    async def __aenter__(self: C) -> C:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
 
-    def close(self) -> None:
-        """Ends the watches, and revokes the remaining leases and locks. Their holders see that as a loss."""
-        with self._mutex:
-            alive = [lease for lease in self._leases if not lease._ended.is_set()]
-        for lease in alive:
-            lease._end("was revoked when the client closed")
-        for lease in alive:
-            if not lease._release():
-                # The others would only wait for the same outage.
-                break
-        self._transport.close()
+    async def close(self) -> None:
+        """Ends the watches and views, and revokes the remaining leases, locks and registrations. Their holders see that as a loss."""
+        await self._transport.close()
 
-    def get(self, key: Data, *, at: int = 0, consistency: Consistency = "linearizable") -> Value | None:
+    async def get(self, key: Data, *, at: int = 0, consistency: Consistency = "linearizable") -> Value | None:
         """The value, or None for a missing key. `at` reads an earlier revision."""
         request = kv.GetRequest(key=to_bytes(key), at_revision=at, consistency=consistency.upper())
-        return decode_optional(self._transport.call("KV/Get", request).value)
+        return decode_optional((await self._transport.call("KV/Get", request)).value)
 
-    def entry(self, key: Data, *, at: int = 0, consistency: Consistency = "linearizable") -> Entry | None:
+    async def entry(self, key: Data, *, at: int = 0, consistency: Consistency = "linearizable") -> Entry | None:
         """Like `get`, with the key's revisions and lease."""
         request = kv.GetRequest(key=to_bytes(key), at_revision=at, consistency=consistency.upper())
-        response = self._transport.call("KV/Get", request)
+        response = await self._transport.call("KV/Get", request)
         return decode_entry(request.key, response) if response.HasField("value") else None
 
-    def set(self, key: Data, value: NewValue, *, ttl: float | None = None, lease: Lease | int | None = None) -> int:
+    async def set(self, key: Data, value: NewValue, *, ttl: float | None = None, lease: txn._Lease | int | None = None) -> int:
         """Stores bytes or a list of strings, and returns the revision. The key may expire after `ttl` seconds, or with a `lease`."""
-        return int(self._transport.write("KV/Set", txn.set(key, value, ttl=ttl, lease=lease).set).revision)
+        return int((await self._transport.write("KV/Set", txn.set(key, value, ttl=ttl, lease=lease).set)).revision)
 
-    def delete(self, key: Data) -> Value | None:
+    async def delete(self, key: Data) -> Value | None:
         """Returns the value that the key had."""
-        return decode_optional(self._transport.write("KV/Delete", txn.delete(key).delete).previous)
+        return decode_optional((await self._transport.write("KV/Delete", txn.delete(key).delete)).previous)
 
-    def append(self, key: Data, suffix: Data) -> int:
+    async def append(self, key: Data, suffix: Data) -> int:
         """Appends to bytes, creating the key if needed. Returns the new length."""
-        return int(self._transport.write("KV/Append", txn.append(key, suffix).append).length)
+        return int((await self._transport.write("KV/Append", txn.append(key, suffix).append)).length)
 
-    def append_item(self, key: Data, item: str) -> int:
+    async def append_item(self, key: Data, item: str) -> int:
         """Appends to a list, creating the key if needed. Returns the new length."""
-        return int(self._transport.write("KV/Append", txn.append_item(key, item).append).length)
+        return int((await self._transport.write("KV/Append", txn.append_item(key, item).append)).length)
 
-    def length(self, key: Data) -> int:
+    async def length(self, key: Data) -> int:
         """The number of bytes or items; 0 for a missing key."""
-        return int(self._transport.call("KV/Strlen", txn.length(key).strlen).length)
+        return int((await self._transport.call("KV/Strlen", txn.length(key).strlen)).length)
 
-    def keys(self, prefix: Data = b"", *, limit: int = 0) -> list[bytes]:
-        pages = self._transport.collect("KV/Keys", kv.KeysRequest(prefix=to_bytes(prefix), limit=limit))
+    async def keys(self, prefix: Data = b"", *, limit: int = 0) -> list[bytes]:
+        pages = await self._transport.collect("KV/Keys", kv.KeysRequest(prefix=to_bytes(prefix), limit=limit))
         return [key for page in pages for key in page.keys]
 
-    def range(self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None, limit: int = 0, at: int = 0,
-              keys_only: bool = False, consistency: Consistency = "linearizable") -> Listing:
+    async def range(self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None, limit: int = 0, at: int = 0,
+                    keys_only: bool = False, consistency: Consistency = "linearizable") -> Listing:
         """The entries under a prefix, or from `start` up to but excluding `end`."""
-        pages = self._transport.collect("KV/Range", kv.RangeRequest(
+        return await self._transport.range(kv.RangeRequest(
             **select(prefix, start, end), limit=limit, at_revision=at, keys_only=keys_only, consistency=consistency.upper()))
-        listing = Listing(decode_entry(entry.key, entry) for page in pages for entry in page.entries)
-        listing.revision = pages[0].revision
-        return listing
 
-    def count(self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None) -> int:
-        return int(self._transport.collect("KV/Range", kv.RangeRequest(**select(prefix, start, end), count_only=True))[0].count)
+    async def count(self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None) -> int:
+        return int((await self._transport.collect("KV/Range", kv.RangeRequest(**select(prefix, start, end), count_only=True)))[0].count)
 
-    def delete_range(self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None) -> int:
+    async def delete_range(self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None) -> int:
         """Deletes the keys in one revision, and returns their number."""
-        return int(self.transact(txn.delete_range(prefix, start=start, end=end)).results[0])
+        return int((await self.transact(txn.delete_range(prefix, start=start, end=end))).results[0])
 
-    def transact(self, *operations: kv.Operation, when: Iterable[kv.Comparison] = (), otherwise: Iterable[kv.Operation] = ()) -> txn.Result:
+    async def transact(self, *operations: kv.Operation, when: Iterable[kv.Comparison] = (),
+                       otherwise: Iterable[kv.Operation] = ()) -> txn.Result:
         """Atomically runs `operations` if all conditions in `when` hold, and else those in `otherwise`. See `swiftwater.txn`."""
         request = kv.TransactRequest(operations=operations, compare=when, otherwise=otherwise)
-        return txn._result(self._transport.write("KV/Transact", request))
+        return txn._result(await self._transport.write("KV/Transact", request))
+
+    async def exists(self, key: Data) -> bool:
+        return bool((await self._transport.collect("KV/Range", kv.RangeRequest(key=to_bytes(key), count_only=True)))[0].count)
+
+    async def set_if_absent(self, key: Data, value: NewValue, *, ttl: float | None = None, lease: txn._Lease | int | None = None) -> bool:
+        """Returns whether this call created the key."""
+        return bool(await self.transact(txn.set(key, value, ttl=ttl, lease=lease), when=[txn.absent(key)]))
+
+    async def increment(self, key: Data, by: int = 1) -> int:
+        """Atomically adds to a counter, and returns its new value. It is stored as decimal text, starts at 0, and keeps its lease."""
+        if not isinstance(by, int):
+            raise TypeError(f"a counter changes by an int, not by {type(by).__name__}")
+        transport = self._transport
+        deadline = monotonic() + transport.timeout
+        old = await self.get(key)
+        conflicts = 0
+        while monotonic() < deadline:
+            if isinstance(old, list) or old is not None and not re.fullmatch(rb"-?\d+", old):
+                raise Refused(f"the value of {key!r} is not an integer", "FAILED_PRECONDITION")
+            number = int(old or 0) + by
+            store = txn.set(key, str(number))
+            store.set.keep_lease = old is not None
+            began = monotonic()
+            if await self.transact(store, when=[txn.absent(key) if old is None else txn.value(key, "==", old)]):
+                return number
+            conflicts += 1
+            # Random pauses of a growing number of round trips spread the rivals out.
+            await transport.pause(random.uniform(0, min(1, (monotonic() - began) * 2 ** min(conflicts, 10))), deadline)
+            old = await self.get(key)
+        raise Unavailable(f"other writers kept changing {key!r} until the timeout")
 
     def watch(self, prefix: Data | None = None, *, key: Data | None = None, start: Data | None = None, end: Data | None = None,
               from_revision: int = 0, with_previous: bool = False, duration: float = math.inf) -> Watch:
-        """The changes after this call returns, or those since `from_revision`. The iteration ends after `duration` seconds."""
+        """The changes after the watch has started, or those since `from_revision`. The iteration ends after `duration` seconds."""
         request = kv.WatchRequest(**select(prefix, start, end, key), from_revision=from_revision, with_previous=with_previous)
         return Watch(self._transport, request, monotonic() + duration)
 
     def lease(self, ttl: float = 10, *, on_lost: Callable[[], object] | None = None) -> Lease:
-        """Grants a lease, and keeps it alive. `on_lost` runs on a thread of its own."""
-        lease = Lease(self._transport, ttl, on_lost)
-        with self._mutex:
-            self._leases.add(lease)
-        return lease
+        """Grants a lease, and keeps it alive. `on_lost` runs in a thread or task of its own."""
+        return Lease(self._transport, ttl, on_lost)
 
     def lock(self, name: Data, *, wait: float | None = None, ttl: float = 10, value: Data = b"",
              on_lost: Callable[[], object] | None = None) -> Lock:
         """Waits for a lock, in order of arrival. Raises `LockTimeout` after `wait` seconds. Locks are not reentrant.
 
-        A dead holder blocks the others for `ttl` seconds. `swiftwater elect NAME` shows the holder's `value`.
+        A dead holder blocks the others for `ttl` seconds. `observe` and `swiftwater elect NAME` show the holder's `value`.
         """
-        if not name:
-            raise ValueError("a lock needs a name")
-        until = math.inf if wait is None else monotonic() + wait
-        while True:
-            try:
-                return Lock(self, to_bytes(name), value, ttl, until, on_lost)
-            except LeaseLost as error:
-                # A waiter that loses its place in an outage joins the queue again.
-                if monotonic() >= until:
-                    raise LockTimeout(f"gave up waiting for the lock {name!r}: {error}") from None
+        return Lock(self._transport, name, value, ttl, wait, on_lost)
+
+    def campaign(self, name: Data, value: Data, *, wait: float | None = None, ttl: float = 10,
+                 on_lost: Callable[[], object] | None = None) -> Lock:
+        """Waits until this client leads an election, and publishes `value` meanwhile. The office is a lock."""
+        return self.lock(name, wait=wait, ttl=ttl, value=value, on_lost=on_lost)
+
+    def observe(self, name: Data) -> Observer:
+        """The value of an election's current leader, and then that of each new one. None means that nobody leads."""
+        return Observer(self._transport, name)
+
+    def view(self, prefix: Data, *, on_change: Callable[[View], object] | None = None) -> View:
+        """A live, read-only mapping of the keys under a prefix. `on_change` gets the view at the start, and after each change."""
+        return View(self._transport, prefix, on_change)
+
+    def register(self, key: Data, value: NewValue, *, ttl: float = 10) -> Registration:
+        """Stores a key, and keeps it there until the registration or the client closes. It outlives a dead program by `ttl` seconds."""
+        return Registration(self._transport, key, value, ttl)

@@ -1,140 +1,106 @@
-"""The connection to one member, and streams that notice when it freezes."""
+"""One of the client's endpoints. Its name may stand for several members, and its addresses may change."""
 
 from __future__ import annotations
 
+import ipaddress
 import math
 import re
 import threading
-from functools import cached_property
-from time import monotonic, sleep
-from typing import Any
+import weakref
+from time import monotonic
 
 import grpc
 
-from .v1 import auth_pb2, cluster_pb2, kv_pb2, lease_pb2
+from ._connection import Connection
+from ._runtime import CallFailed, Runtime, Signal
 
-Metadata = tuple[tuple[str, str], ...]
+# A connection or a lookup that is younger than this is not repeated, however many calls fail.
+FRESH_SECONDS = 1
+# While earlier addresses are known, a slow name server delays a call by at most this long.
+LOOKUP_SECONDS = 0.25
 
-SCHEMAS: dict[str, Any] = {"Auth": auth_pb2, "Cluster": cluster_pb2, "KV": kv_pb2, "Lease": lease_pb2}
-OPTIONS = [
-    # Refusing a large response would hide that a write was applied.
-    ("grpc.max_receive_message_length", -1),
-    ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.max_reconnect_backoff_ms", 500),
-    ("grpc.dns_min_time_between_resolutions_ms", 1000),
-    # Pings only discard dead connections. A short limit would break a slow link, so failover does not rely on them.
-    ("grpc.keepalive_time_ms", 30_000),
-    ("grpc.use_local_subchannel_pool", 1),
-    ("grpc.enable_http_proxy", 0),
-]
-PROBE_SECONDS = 1
-# A member reports progress on a watch every ten seconds.
-SILENCE_SECONDS = 30
+
+def parse(endpoint: str) -> tuple[str, int]:
+    found = re.fullmatch(r"(?:https?://)?(\[[^\]]+\]|[^\s:/]+):(\d+)/?", endpoint)
+    if not found or not 0 < int(found[2]) < 65536:
+        raise ValueError(f"an endpoint must be HOST:PORT, not {endpoint!r}")
+    return found[1], int(found[2])
+
+
+def is_address(host: str) -> bool:
+    try:
+        ipaddress.ip_address(host.strip("[]"))
+    except ValueError:
+        return False
+    return True
 
 
 class Endpoint:
-    def __init__(self, address: str, credentials: grpc.ChannelCredentials | None) -> None:
-        found = re.fullmatch(r"(?:https?://)?((?:\[[^\]]+\]|[^\s:/]+):(\d+))/?", address)
-        if not found or not 0 < int(found[2]) < 65536:
-            raise ValueError(f"an endpoint must be HOST:PORT, not {address!r}")
-        self.address = found[1]
-        self.heard_at = -math.inf
+    def __init__(self, runtime: Runtime, host: str, port: int, credentials: grpc.ChannelCredentials | None) -> None:
+        self.name = f"{host}:{port}"
+        # The first is in use, or is tried next.
+        self.addresses = [host.strip("[]")] if is_address(host) else []
+        self._connections: weakref.WeakSet[Connection] = weakref.WeakSet()
+        self._runtime = runtime
+        self._host = host
+        self._port = port
         self._credentials = credentials
-        self._methods: dict[str, Any] = {}
-        self._probe: Any = None
-        self._probed_at = -math.inf
-        self._mutex = threading.Lock()
+        self._current: Connection | None = None
+        self._newest: dict[str, Connection] = {}
+        self._lookup: Signal | None = None
+        self._looked_up_at = -math.inf
+        self._lookup_error = "no answer in time"
+        self._mutex = threading.RLock()
 
-    @cached_property
-    def _channel(self) -> grpc.Channel:
-        target = f"dns:///{self.address}"
-        return grpc.secure_channel(target, self._credentials, OPTIONS) if self._credentials else grpc.insecure_channel(target, OPTIONS)
-
-    def method(self, name: str) -> Any:
-        """The callable for a name such as "KV/Get". A bidirectional method is called with one request, for one response."""
-        if name not in self._methods:
-            service, call = name.split("/")
-            schema = SCHEMAS[service]
-            described = schema.DESCRIPTOR.services_by_name[service].methods_by_name[call]
-            with self._mutex:
-                make: Any = self._channel.unary_stream if call in ("Keys", "Range", "Watch") else self._channel.unary_unary
-            self._methods[name] = make(f"/swiftwater.v1.{name}", getattr(schema, described.input_type.name).SerializeToString,
-                                       getattr(schema, described.output_type.name).FromString)
-        return self._methods[name]
-
-    def probe(self) -> None:
-        """Keeps `heard_at` current, without blocking. Health checks need no user, and count against no rate limit."""
-        if self._probe and self._probe.done():
-            if self._probe.code() != grpc.StatusCode.DEADLINE_EXCEEDED:
-                self.heard_at = monotonic()
-            self._probe = None
-        if not self._probe and monotonic() >= self._probed_at + PROBE_SECONDS:
-            self._probed_at = monotonic()
-            check: Any = self._channel.unary_unary("/grpc.health.v1.Health/Check")
-            self._probe = check.future(b"", timeout=SILENCE_SECONDS)
-
-    def close(self) -> None:
+    async def connect(self, timeout: float) -> Connection:
+        if connection := self._current:
+            return connection
+        if not is_address(self._host):
+            await self._refresh(timeout)
         with self._mutex:
-            self._channel.close()
+            if not self.addresses:
+                raise CallFailed(grpc.StatusCode.UNAVAILABLE, f"DNS resolution failed: {self._lookup_error}")
+            self._current = self._current or self._open(self.addresses[0])
+            return self._current
 
+    def leave(self, connection: Connection) -> bool:
+        """The next call gets a new connection, to the next address. Returns False if another call has left this one already."""
+        with self._mutex:
+            if self._current is not connection:
+                return False
+            self._current = None
+            self.addresses = self.addresses[1:] + self.addresses[:1]
+            return True
 
-class Stream:
-    """A call without a deadline. It is cancelled once its member has been silent for `patience` while somebody reads."""
+    def channels(self) -> list[object]:
+        with self._mutex:
+            return [connection.channel for connection in self._connections]
 
-    def __init__(self, call: Any, endpoint: Endpoint, patience: float, watchdog: Watchdog) -> None:
-        self.call = call
-        self.endpoint = endpoint
-        self._patience = patience
-        self._watchdog = watchdog
-        self._since = 0.0
-        self._until = math.inf
+    def _open(self, address: str) -> Connection:
+        self._newest = {other: each for other, each in self._newest.items() if monotonic() < each.opened_at + FRESH_SECONDS}
+        if address not in self._newest:
+            target = f"ipv6:[{address.replace('%', '%25')}]:{self._port}" if ":" in address else f"ipv4:{address}:{self._port}"
+            self._newest[address] = Connection(self._runtime, target, self.name, self._credentials)
+            self._connections.add(self._newest[address])
+        return self._newest[address]
 
-    def read(self, until: float = math.inf) -> Any:
-        """Returns the next message, or None at the end."""
-        self._since = monotonic()
-        self._until = min(until, self._since + SILENCE_SECONDS + self._patience)
-        self._watchdog.add(self)
+    async def _refresh(self, timeout: float) -> None:
+        """A lookup cannot be given a deadline, so it runs in the background."""
+        with self._mutex:
+            if not self._lookup or self._lookup.is_set() and monotonic() >= self._looked_up_at + FRESH_SECONDS:
+                self._lookup = self._runtime.signal()
+                self._looked_up_at = monotonic()
+                self._runtime.spawn("lookup", self._look_up(self._lookup))
+            lookup = self._lookup
+        await lookup.wait_until(self._looked_up_at + min(timeout, LOOKUP_SECONDS) if self.addresses else monotonic() + timeout)
+
+    async def _look_up(self, done: Signal) -> None:
         try:
-            return next(self.call, None)
-        finally:
-            self._watchdog.remove(self)
-
-    def review(self) -> None:
-        if monotonic() > self._since + PROBE_SECONDS:
-            self.endpoint.probe()
-        if monotonic() > min(self._until, max(self._since, self.endpoint.heard_at) + PROBE_SECONDS + self._patience):
-            self.call.cancel()
-
-
-class Watchdog:
-    """Reviews the streams that are being read. Its thread runs only while there are any."""
-
-    def __init__(self) -> None:
-        self._streams: set[Stream] = set()
-        self._mutex = threading.Lock()
-        self._is_running = False
-
-    def add(self, stream: Stream) -> None:
-        with self._mutex:
-            self._streams.add(stream)
-            if not self._is_running:
-                threading.Thread(target=self._run, name="swiftwater-watchdog", daemon=True).start()
-                self._is_running = True
-
-    def remove(self, stream: Stream) -> None:
-        with self._mutex:
-            self._streams.discard(stream)
-
-    def _run(self) -> None:
-        while True:
-            sleep(0.1)
+            found = dict.fromkeys(each[4][0] for each in await self._runtime.resolve(self._host))
             with self._mutex:
-                self._is_running = bool(self._streams)
-                if not self._is_running:
-                    return
-                for stream in self._streams:
-                    try:
-                        stream.review()
-                    except ValueError:
-                        # The client has closed the channel.
-                        stream.call.cancel()
+                # New addresses come first. Known ones keep their order, or a name server that shuffles could repeat a silent one.
+                self.addresses = [each for each in found if each not in self.addresses] + [each for each in self.addresses if each in found]
+        except (OSError, UnicodeError) as error:
+            self._lookup_error = str(error)
+        finally:
+            done.set()

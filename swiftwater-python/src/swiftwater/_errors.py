@@ -30,6 +30,10 @@ class Compacted(Error):
         self.revision = revision
 
 
+class StoreReplaced(Compacted):
+    """A watch cannot resume, because the store was wiped, restored or rebuilt. Its `revision` is 0."""
+
+
 class LeaseLost(Error):
     """The lease has ended, or could not be renewed within its time to live."""
 
@@ -39,4 +43,4 @@ class LockLost(Error):
 
 
 class LockTimeout(Error):
-    """Another client held the lock for the whole wait."""
+    """The lock was not free during the whole wait."""

@@ -1,60 +1,83 @@
-"""The protocol of `swiftwater lock` and etcd: each waiter has a leased key under "NAME/", and the oldest key holds the lock."""
-
 from __future__ import annotations
 
 import math
-import threading
 from collections.abc import Callable
-from contextlib import suppress
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import Any
 
 from . import txn
-from ._errors import Compacted, Error, LeaseLost, LockLost, LockTimeout, Unavailable
-from ._values import Data
-from ._watch import Watch
+from ._errors import Error, LeaseLost, LockLost, LockTimeout
+from ._handle import Handle
+from ._leased_key import LeasedKey
+from ._runtime import Permits
+from ._transport import Transport
+from ._values import Data, milliseconds, to_bytes
 from .v1 import kv_pb2 as kv
 
-if TYPE_CHECKING:
-    from ._client import Client
 
+class Lock(Handle):
+    """A lock, or the office that an election grants.
 
-class Lock:
-    """A lock that is held.
-
-    `token` is a fencing token, greater than that of every earlier holder. The event `lost` is set when the lock's key is deleted or its
-    lease is lost. A `with` block releases the lock at its end, and raises `LockLost` if it was lost meanwhile.
+    A `with` block runs only with the lock. It releases the lock at its end, and raises `LockLost` if the lock was lost meanwhile. A later
+    block acquires it again. A second entry waits for the first block to end, or raises if it comes from the same thread or task.
     """
 
-    def __init__(self, client: Client, name: bytes, value: Data, ttl: float, until: float, on_lost: Callable[[], object] | None) -> None:
-        """Raises `LeaseLost` if the place in the queue is lost."""
-        self._client = client
-        self._name = name
-        self._on_lost: Callable[[], object] | None = None
-        # On the predecessor's key, and later on the lock's own.
-        self._watch: Watch | None = None
-        self._mutex = threading.Lock()
-        self._lease = client.lease(ttl, on_lost=self._note_loss)
-        self.lost = self._lease.lost
-        self.key = b"%s/%x" % (name, self._lease.id)
-        try:
-            self.token = client.set(self.key, value, lease=self._lease)
-            self._wait_for_turn(until)
-            with self._mutex:
-                self._lease.check()
-                self._on_lost = on_lost
-            threading.Thread(target=self._guard, name="swiftwater-lock", daemon=True).start()
-        except BaseException:
-            self.release()
-            raise
+    def __init__(self, transport: Transport, name: Data, value: Data, ttl: float, wait: float | None,
+                 on_lost: Callable[[], object] | None) -> None:
+        super().__init__(transport)
+        if not name:
+            raise ValueError("a lock needs a name")
+        milliseconds(ttl)
+        self._name = to_bytes(name)
+        self._value = value
+        self._ttl = ttl
+        self._wait = math.inf if wait is None else wait
+        self._on_lost = on_lost
+        self._newest: LeasedKey | None = None
+        # The lock was acquired outside a block, and the next block takes it over.
+        self._is_unclaimed = False
+        self._entrance = Permits(transport.runtime)
+        self._inside: object = None
 
-    def __enter__(self) -> Lock:
+    async def __aenter__(self) -> Lock:
+        self._transport.check_usable()
+        caller = self._transport.runtime.caller()
+        if self._inside == caller:
+            raise Error(f"this thread or task already holds the lock {self._name!r}: locks are not reentrant")
+        until = monotonic() + self._wait
+        if not await self._entrance.acquire(until):
+            raise LockTimeout(f"another thread or task holds the lock {self._name!r}")
+        self._has_started = True
+        try:
+            if not self._is_unclaimed:
+                await self._acquire(until)
+            self._is_unclaimed = False
+            self.check()
+        except BaseException as error:
+            await self._leave(error)
+            raise
+        self._inside = caller
         return self
 
-    def __exit__(self, raised: object, *_: object) -> None:
-        self.release()
-        if self.lost.is_set() and not raised:
-            self.check()
+    async def __aexit__(self, _: object, raised: BaseException | None, __: object) -> None:
+        lease = self._held.lease
+        await self._leave(raised)
+        if lease.lost.is_set() and not raised:
+            raise self._loss(f"lease {lease.id} {lease._why}")
+
+    @property
+    def token(self) -> int:
+        """A fencing token, greater than that of every earlier holder."""
+        return self._held.revision
+
+    @property
+    def key(self) -> bytes:
+        return self._held.key
+
+    @property
+    def lost(self) -> Any:
+        """An event that is set when the lock's key is deleted or its lease is lost. Each acquisition has its own."""
+        return self._held.lease.lost
 
     @property
     def fence(self) -> kv.Comparison:
@@ -64,60 +87,66 @@ class Lock:
     def check(self) -> None:
         """Raises `LockLost` unless the lock is still held, as far as this client knows. It makes no call."""
         try:
-            self._lease.check()
+            self._held.lease.check()
         except LeaseLost as error:
-            raise LockLost(f"the lock {self._name!r} is lost: its {error}") from None
+            raise self._loss(str(error)) from None
 
-    def release(self) -> None:
+    async def release(self) -> None:
         """If no member answers, the lock expires after its time to live."""
-        self._lease._release()
-        self._close_watch()
+        await self._release(None)
 
-    def _wait_for_turn(self, until: float) -> None:
+    @property
+    def _held(self) -> LeasedKey:
+        if not self._newest:
+            raise Error(f"the lock {self._name!r} is not acquired yet: use `await` or `async with`")
+        return self._newest
+
+    def _loss(self, why: str) -> LockLost:
+        return LockLost(f"the lock {self._name!r} is lost: its {why}")
+
+    async def _started(self) -> Lock:
+        if self._has_started:
+            raise Error(f"the lock {self._name!r} was already used: acquire it again with `async with`")
+        await super()._started()
+        return self
+
+    async def _start(self) -> None:
+        await self._acquire(monotonic() + self._wait)
+        self._is_unclaimed = True
+
+    async def _acquire(self, until: float) -> None:
         while True:
-            self._lease.check()
-            queue = self._client.range(self._name + b"/", keys_only=True)
-            if not any(entry.created == self.token for entry in queue):
-                raise LeaseLost(f"{self.key!r} was deleted")
-            earlier = [entry for entry in queue if entry.created < self.token]
-            if not earlier:
-                return
-            if monotonic() >= until:
-                raise LockTimeout(f"another client holds the lock {self._name!r}")
-            # Each waiter watches only its predecessor, so that a release wakes one of them.
-            self._wait_for_deletion(max(earlier, key=lambda entry: entry.created).key, queue.revision, until)
-
-    def _wait_for_deletion(self, key: bytes, after: int, until: float) -> None:
-        """May return early, so the caller reads the key again."""
-        request = kv.WatchRequest(key=key, from_revision=after + 1, only="DELETES")
-        with suppress(Compacted), Watch(self._client._transport, request, until) as watch:
-            self._watch = watch
-            self._lease.check()
-            next(watch, None)
-
-    def _guard(self) -> None:
-        revision = self.token
-        while not self._lease._ended.is_set():
             try:
-                self._wait_for_deletion(self.key, revision, math.inf)
-                self._lease.check()
-                found = self._client.range(start=self.key, end=self.key + b"\0", keys_only=True)
-                revision = found.revision
-                if not found or found[0].created != self.token:
-                    self._lease._end("no longer has the lock's key")
-            except Unavailable:
-                # The lease decides how long an outage may last.
-                continue
-            except Error as error:
-                self._lease._end(f"was given up, because its key cannot be watched: {error}")
+                self._newest = await self._queue_up(until)
+                return
+            except LeaseLost as error:
+                # A waiter that loses its place in an outage joins the queue again.
+                if monotonic() >= until:
+                    raise LockTimeout(f"gave up waiting for the lock {self._name!r}: {error}") from None
 
-    def _close_watch(self) -> None:
-        if self._watch:
-            self._watch.close()
+    async def _queue_up(self, until: float) -> LeasedKey:
+        place = LeasedKey(self._transport, self._ttl)
+        lease = await place.lease._started()
+        try:
+            await place.store(b"%s/%x" % (self._name, lease.id), self._value)
+            queue = await place.wait_for_turn(self._name, until)
+            with lease._mutex:
+                lease.check()
+                lease._on_lost = self._on_lost
+            self._transport.runtime.spawn("lock", place.guard(queue))
+        except BaseException as error:
+            await lease._release(error)
+            raise
+        return place
 
-    def _note_loss(self) -> None:
-        self._close_watch()
-        with self._mutex:
-            on_lost = self._on_lost
-        if on_lost:
-            on_lost()
+    async def _release(self, raised: BaseException | None) -> None:
+        self._is_unclaimed = False
+        if self._newest:
+            await self._newest.lease._release(raised)
+
+    async def _leave(self, raised: BaseException | None) -> None:
+        self._inside = None
+        try:
+            await self._release(raised)
+        finally:
+            self._entrance.release()

@@ -19,6 +19,13 @@ OVERLOAD = ("tooManyWaiting", "atLimit", "rateLimited", "tooManySignIns")
 RECORDED = ("FAILED_PRECONDITION", "NOT_FOUND", "OUT_OF_RANGE")
 # Only grpcio's message shows that a call never had a connection. An unknown wording errs towards an unknown outcome.
 NEVER_SENT = ("failed to connect to all addresses", "DNS resolution failed", "errors resolving")
+# Parts of grpcio's messages for a handshake that no retry can mend, and their remedies.
+TLS_REMEDIES = {
+    "CERTIFICATE_VERIFY_FAILED": "the member's certificate is expired, or not signed by the authority in `ca`",
+    "not in peer certificate": "the member's certificate does not name this endpoint: use a name that it lists",
+    "Hostname Verification Check failed": "the member's certificate does not name this endpoint: use a name that it lists",
+    "WRONG_VERSION_NUMBER": "the member does not use TLS: leave out `ca`, `cert` and https://",
+}
 
 
 class SessionExpired(Error):
@@ -67,6 +74,12 @@ class Retry:
         if code in RECORDED and is_unapplied:
             self.is_in_doubt = False
         raise Refused(message, code, reason) from None
+
+    def check_certificates(self, members: int) -> None:
+        """Raises once every address was tried, if TLS has failed at each endpoint."""
+        remedies = [next((remedy for text, remedy in TLS_REMEDIES.items() if text in reason), None) for reason in self._reasons.values()]
+        if self._failures >= members and all(remedies):
+            raise Unavailable("; ".join([str(remedies[0]), *map(": ".join, self._reasons.items())]))
 
     def attempt_timeout(self) -> float:
         left = self.deadline - monotonic()

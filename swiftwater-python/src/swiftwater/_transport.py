@@ -2,108 +2,90 @@
 
 from __future__ import annotations
 
-import os
 import threading
-from collections.abc import Callable
+import weakref
+from collections.abc import Awaitable, Callable
 from time import monotonic
-from typing import Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic
 
 import grpc
 
-from ._endpoint import Endpoint, Metadata, Stream, Watchdog
+from ._connection import CLOSED_CHANNEL, Connection, Metadata, Stream, Watchdog
+from ._endpoint import Endpoint
 from ._errors import Error, LeaseLost, Refused, Unavailable
 from ._retry import ATTEMPT_SECONDS, Kind, Retry, SessionExpired
-from .v1 import auth_pb2, cluster_pb2, kv_pb2
+from ._runtime import Permits, Runtime, T
+from ._session import Session
+from ._settings import Settings
+from ._values import Listing, decode_entry
+from .v1 import cluster_pb2
+from .v1 import kv_pb2 as kv
 
-T = TypeVar("T")
+if TYPE_CHECKING:
+    from ._lease import Lease
 
-
-def seconds_until(deadline: float) -> float:
-    return min(max(0, deadline - monotonic()), threading.TIMEOUT_MAX)
+# In an outage, closing waits this long for leases to be revoked.
+CLOSE_SECONDS = 10
 
 
 class Cached(Generic[T]):
-    """A value that one thread fetches for all."""
+    """A value that one caller fetches for all."""
 
-    def __init__(self, fetch: Callable[[float], T]) -> None:
+    def __init__(self, runtime: Runtime, fetch: Callable[[float], Awaitable[T]]) -> None:
         self._fetch = fetch
         self._value: T | None = None
-        self._mutex = threading.Lock()
+        self._turn = Permits(runtime)
 
-    def get(self, deadline: float) -> T:
+    async def get(self, deadline: float) -> T:
         if (value := self._value) is not None:
             return value
-        if not self._mutex.acquire(timeout=seconds_until(deadline)):
+        if not await self._turn.acquire(deadline):
             raise Unavailable("no member served the call in time")
         try:
             if (value := self._value) is None:
-                value = self._fetch(deadline)
+                value = await self._fetch(deadline)
                 self._value = value
             return value
         finally:
-            self._mutex.release()
+            self._turn.release()
 
     def discard(self, value: T) -> None:
         if self._value is value:
             self._value = None
 
 
-class Session:
-    """Numbers writes, so that the cluster applies each one once (Raft dissertation 6.3)."""
-
-    # The cluster remembers a session's newest 256 writes.
-    WINDOW = 200
-
-    def __init__(self, session_id: int) -> None:
-        self._id = session_id
-        self._next = 1
-        self._pending: list[int] = []
-        self._room = threading.Condition()
-
-    def begin(self, request_id: kv_pb2.RequestId, deadline: float) -> None:
-        with self._room:
-            while self._pending and self._next - self._pending[0] >= self.WINDOW:
-                if not self._room.wait(seconds_until(deadline)):
-                    raise Unavailable("earlier writes of this client are still unanswered")
-            request_id.session_id = self._id
-            request_id.sequence = self._next
-            self._next += 1
-            self._pending.append(request_id.sequence)
-            request_id.lowest_awaited = self._pending[0]
-
-    def end(self, request_id: kv_pb2.RequestId) -> None:
-        with self._room:
-            self._pending.remove(request_id.sequence)
-            self._room.notify_all()
-
-
 class Transport:
-    def __init__(self, endpoints: list[Endpoint], timeout: float, login: auth_pb2.SignInRequest | None, token: str | None) -> None:
-        self.timeout = timeout
-        self.closed = threading.Event()
-        self.preferred = endpoints[0]
-        self._endpoints = endpoints
-        self._login = login
-        self._token = token
-        self._metadata = Cached(self._sign_in)
-        self._session = Cached(self._open_session)
-        self._watchdog = Watchdog()
-        self._process = 0
+    """A client's state in one process and event loop."""
+
+    def __init__(self, runtime: Runtime, settings: Settings) -> None:
+        self.runtime = runtime
+        self.timeout = settings.timeout
+        self.closed = runtime.signal()
+        self.is_closing = False
+        self._settings = settings
+        self._endpoints = [Endpoint(runtime, host, port, settings.credentials) for host, port in settings.endpoints]
+        self._preferred = self._endpoints[0]
+        self._has_connected = False
+        self._metadata = Cached(runtime, self._sign_in)
+        self._session = Cached(runtime, self._open_session)
+        self._watchdog = Watchdog(runtime, self.closed)
+        self._leases: weakref.WeakSet[Lease] = weakref.WeakSet()
+        self._mutex = threading.RLock()
 
     def retry(self, kind: Kind = "read", patience: float = ATTEMPT_SECONDS) -> Retry:
         return Retry(monotonic() + self.timeout, kind, patience)
 
-    def call(self, name: str, request: Any, retry: Retry | None = None) -> Any:
-        return self.run(lambda endpoint, timeout, metadata: endpoint.method(name)(request, timeout, metadata), retry or self.retry())
+    async def call(self, name: str, request: Any, retry: Retry | None = None) -> Any:
+        return await self.run(lambda to, timeout, metadata: to.call(name, request, timeout, metadata), retry or self.retry())
 
-    def write(self, name: str, request: Any) -> Any:
-        self._check_usable()
+    async def write(self, name: str, request: Any) -> Any:
+        self.check_usable()
         retry = self.retry("write")
         while True:
-            session = self._session.get(retry.deadline)
-            session.begin(request.request_id, retry.deadline)
+            session = await self._session.get(retry.deadline)
+            await session.begin(request.request_id, retry.deadline)
             try:
-                return self.call(name, request, retry)
+                return await self.call(name, request, retry)
             except SessionExpired:
                 self._session.discard(session)
             except Refused as error:
@@ -112,71 +94,120 @@ class Transport:
             finally:
                 session.end(request.request_id)
 
-    def stream(self, name: str, request: Any, retry: Retry, read: Callable[[Stream], T]) -> T:
-        def attempt(endpoint: Endpoint, _: float, metadata: Metadata) -> T:
-            return read(Stream(endpoint.method(name)(request, None, metadata), endpoint, retry.patience, self._watchdog))
+    async def stream(self, name: str, request: Any, retry: Retry, read: Callable[[Stream], Awaitable[T]]) -> T:
+        def attempt(to: Connection, _: float, metadata: Metadata) -> Awaitable[T]:
+            return read(Stream(to.method(name)(request, metadata=metadata), to, retry.patience, self._watchdog))
 
-        return self.run(attempt, retry)
+        return await self.run(attempt, retry)
 
-    def collect(self, name: str, request: Any) -> list[Any]:
+    async def collect(self, name: str, request: Any) -> list[Any]:
         """All messages of a stream. Once they flow, the timeout no longer applies."""
-        retry = self.retry()
-        return self.stream(name, request, retry, lambda stream: [stream.read(retry.deadline), *iter(stream.read, None)])
+        async def read_all(stream: Stream) -> list[Any]:
+            messages = [await stream.read(retry.deadline)]
+            while (message := await stream.read()) is not None:
+                messages.append(message)
+            return messages
 
-    def run(self, attempt: Callable[[Endpoint, float, Metadata], T], retry: Retry, signs_in: bool = True) -> T:
-        may_sign_in_again = signs_in and self._login is not None
+        retry = self.retry()
+        return await self.stream(name, request, retry, read_all)
+
+    async def range(self, request: kv.RangeRequest) -> Listing:
+        pages = await self.collect("KV/Range", request)
+        listing = Listing(decode_entry(entry.key, entry) for page in pages for entry in page.entries)
+        listing.revision = pages[0].revision
+        listing.cluster_id = pages[0].cluster_id
+        return listing
+
+    async def run(self, attempt: Callable[[Connection, float, Metadata], Awaitable[T]], retry: Retry, signs_in: bool = True) -> T:
+        may_sign_in_again = signs_in and self._settings.login is not None
         try:
             while True:
-                self._check_usable()
-                metadata = self._metadata.get(retry.deadline) if signs_in else ()
-                endpoint = self.preferred
+                self.check_usable()
+                metadata = await self._metadata.get(retry.deadline) if signs_in else ()
+                endpoint = self._preferred
+                connection = None
                 try:
-                    return attempt(endpoint, retry.attempt_timeout(), metadata)
+                    connection = await endpoint.connect(retry.attempt_timeout())
+                    result = await attempt(connection, retry.attempt_timeout(), metadata)
+                    self._has_connected = True
+                    return result
                 except grpc.RpcError as error:
                     if error.code() == grpc.StatusCode.UNAUTHENTICATED and may_sign_in_again:
                         may_sign_in_again = False
                         self._metadata.discard(metadata)
                     else:
-                        self.recover(error, endpoint, retry)
-                except ValueError:
-                    # grpcio's error for a closed channel.
-                    self._check_usable()
+                        await self.recover(error, endpoint.name, connection, retry)
+                except CLOSED_CHANNEL:
+                    self.check_usable()
                     raise
         except Error as error:
             raise retry.final(error) from None
 
-    def recover(self, error: grpc.RpcError, endpoint: Endpoint, retry: Retry) -> None:
+    async def recover(self, error: grpc.RpcError, endpoint: str, connection: Connection | None, retry: Retry) -> None:
         """Prepares the next attempt, or raises."""
-        moves_on, pause = retry.judge(error, endpoint.address, len(self._endpoints))
+        addresses = sum(len(each.addresses) or 1 for each in self._endpoints)
+        moves_on, pause = retry.judge(error, endpoint, addresses)
+        # Once TLS has worked, a refused certificate is an outage like any other, such as a botched renewal.
+        if not self._has_connected:
+            retry.check_certificates(addresses)
         if moves_on:
-            self.leave(endpoint)
-        self.closed.wait(min(pause, seconds_until(retry.deadline)))
+            self.leave(endpoint, connection)
+        await self.pause(pause, retry.deadline)
 
-    def leave(self, endpoint: Endpoint) -> None:
-        if self.preferred is endpoint:
-            self.preferred = self._endpoints[(self._endpoints.index(endpoint) + 1) % len(self._endpoints)]
+    def leave(self, endpoint: str, connection: Connection | None) -> None:
+        for index, each in enumerate(self._endpoints):
+            has_left = each.leave(connection) if connection else each.name == endpoint
+            if has_left and self._preferred is each:
+                self._preferred = self._endpoints[(index + 1) % len(self._endpoints)]
+                return
 
-    def close(self) -> None:
-        self.closed.set()
-        for endpoint in self._endpoints:
-            endpoint.close()
+    async def pause(self, seconds: float, deadline: float) -> None:
+        await self.closed.wait_until(min(monotonic() + seconds, deadline))
 
-    def _check_usable(self) -> None:
+    def adopt(self, lease: Lease) -> None:
+        """The lease is revoked when the client closes."""
+        self.check_usable()
+        with self._mutex:
+            if self.is_closing:
+                raise Error("the client is closed")
+            self._leases.add(lease)
+
+    async def close(self) -> None:
+        if self.runtime.foreign_owner():
+            return
+        with self._mutex:
+            self.is_closing = True
+            leases = list(self._leases)
+        alive = [lease for lease in leases if not lease._ended.is_set()]
+        for lease in alive:
+            lease._end("was revoked when the client closed")
+        try:
+            # A block that has just ended may still be revoking its lease.
+            for lease in [*alive, *(lease for lease in leases if lease._is_releasing)]:
+                if not await lease._revoke_quietly(CLOSE_SECONDS):
+                    # The others would only wait for the same outage.
+                    break
+        finally:
+            self.closed.set()
+            await self.runtime.close([channel for endpoint in self._endpoints for channel in endpoint.channels()])
+
+    def check_usable(self) -> None:
+        self.runtime.claim()
+        # Two processes would number their writes alike, and the cluster would drop one's as repeats.
+        if owner := self.runtime.foreign_owner():
+            raise Error(f"this object belongs to {owner}: get a new one from the client")
         if self.closed.is_set():
             raise Error("the client is closed")
-        # Two processes would number their writes alike, and the cluster would drop one's as repeats.
-        self._process = self._process or os.getpid()
-        if self._process != os.getpid():
-            raise Error("this client was used before a fork: create a new one in each process")
 
-    def _open_session(self, deadline: float) -> Session:
-        return Session(self.call("Cluster/OpenSession", cluster_pb2.OpenSessionRequest(), Retry(deadline)).session_id)
+    async def _open_session(self, deadline: float) -> Session:
+        opened = await self.call("Cluster/OpenSession", cluster_pb2.OpenSessionRequest(), Retry(deadline))
+        return Session(self.runtime, opened.session_id)
 
-    def _sign_in(self, deadline: float) -> Metadata:
-        token = self._token
-        if self._login:
+    async def _sign_in(self, deadline: float) -> Metadata:
+        token = self._settings.token
+        if login := self._settings.login:
             try:
-                token = self.run(lambda to, timeout, _: to.method("Auth/SignIn")(self._login, timeout), Retry(deadline), False).token
+                token = (await self.run(lambda to, timeout, _: to.call("Auth/SignIn", login, timeout, ()), Retry(deadline), False)).token
             except Refused as error:
                 # Clients get their passwords before an operator turns authentication on.
                 if error.reason != "authIsOff":

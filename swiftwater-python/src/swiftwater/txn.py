@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Protocol
 
-from ._lease import Lease
 from ._values import Data, NewValue, decode_entry, decode_optional, encode, milliseconds, select, to_bytes
 from .v1 import kv_pb2 as kv
 
 _RELATIONS = {"==": "EQUAL", "!=": "NOT_EQUAL", "<": "LESS", ">": "GREATER"}
+
+
+class _Lease(Protocol):
+    @property
+    def id(self) -> int: ...
+
+    def check(self) -> None: ...
 
 
 @dataclass(frozen=True)
@@ -60,8 +66,8 @@ def get(key: Data) -> kv.Operation:
     return kv.Operation(get=kv.GetRequest(key=to_bytes(key)))
 
 
-def set(key: Data, value: NewValue, *, ttl: float | None = None, lease: Lease | int | None = None) -> kv.Operation:
-    if isinstance(lease, Lease):
+def set(key: Data, value: NewValue, *, ttl: float | None = None, lease: _Lease | int | None = None) -> kv.Operation:
+    if lease is not None and not isinstance(lease, int):
         lease.check()
         lease = lease.id
     ttl_ms = 0 if ttl is None else milliseconds(ttl)

@@ -1,0 +1,140 @@
+"""The connection to one address, and streams that notice when its member freezes."""
+
+from __future__ import annotations
+
+import math
+import threading
+from time import monotonic
+from typing import Any
+
+import grpc
+
+from ._runtime import Runtime, Signal
+from .v1 import auth_pb2, cluster_pb2, kv_pb2, lease_pb2
+
+Metadata = tuple[tuple[str, str], ...]
+
+SCHEMAS: dict[str, Any] = {"Auth": auth_pb2, "Cluster": cluster_pb2, "KV": kv_pb2, "Lease": lease_pb2}
+OPTIONS = [
+    # Refusing a large response would hide that a write was applied.
+    ("grpc.max_receive_message_length", -1),
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 500),
+    # Pings only discard dead connections. A short limit would break a slow link, so failover does not rely on them.
+    ("grpc.keepalive_time_ms", 30_000),
+    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.enable_http_proxy", 0),
+]
+# What grpcio raises for a call on a closed channel.
+CLOSED_CHANNEL = (ValueError, grpc.aio.UsageError)
+PROBE_SECONDS = 1
+# A member reports progress on a watch every ten seconds.
+SILENCE_SECONDS = 30
+
+
+class Connection:
+    """It closes with its last reference, so calls that still make progress on it can finish after the client has moved on."""
+
+    def __init__(self, runtime: Runtime, target: str, name: str, credentials: grpc.ChannelCredentials | None) -> None:
+        self.runtime = runtime
+        self.name = name
+        self.opened_at = monotonic()
+        self.heard_at = -math.inf
+        # TLS checks the authority.
+        self.channel = runtime.channel(self, target, credentials, [*OPTIONS, ("grpc.default_authority", name)])
+        self._methods: dict[str, Any] = {}
+        self._probe: Any = None
+        self._probed_at = -math.inf
+
+    async def call(self, name: str, request: Any, timeout: float, metadata: Metadata) -> Any:
+        return await self.runtime.call(self.method(name), request, timeout, metadata)
+
+    def method(self, name: str) -> Any:
+        """The callable for a name such as "KV/Get". A bidirectional method is called with one request, for one response."""
+        if name not in self._methods:
+            service, call = name.split("/")
+            schema = SCHEMAS[service]
+            described = schema.DESCRIPTOR.services_by_name[service].methods_by_name[call]
+            make = self.channel.unary_stream if call in ("Keys", "Range", "Watch") else self.channel.unary_unary
+            self._methods[name] = make(f"/swiftwater.v1.{name}", getattr(schema, described.input_type.name).SerializeToString,
+                                       getattr(schema, described.output_type.name).FromString)
+        return self._methods[name]
+
+    async def probe(self) -> None:
+        """Keeps `heard_at` current, without waiting. Health checks need no user, and count against no rate limit."""
+        if self._probe and self._probe.done():
+            if await self.runtime.code(self._probe) != grpc.StatusCode.DEADLINE_EXCEEDED:
+                self.heard_at = monotonic()
+            self._probe = None
+        if not self._probe and monotonic() >= self._probed_at + PROBE_SECONDS:
+            self._probed_at = monotonic()
+            self._probe = self.runtime.begin(self.channel.unary_unary("/grpc.health.v1.Health/Check"), b"", SILENCE_SECONDS)
+
+
+class Stream:
+    """A call without a deadline. It is cancelled once its member has been silent for `patience` while somebody reads."""
+
+    def __init__(self, call: Any, connection: Connection, patience: float, watchdog: Watchdog) -> None:
+        self.call = call
+        self.connection = connection
+        self._patience = patience
+        self._watchdog = watchdog
+        self._since = 0.0
+        self._until = math.inf
+
+    async def read(self, until: float = math.inf) -> Any:
+        """Returns the next message, or None at the end."""
+        self._since = monotonic()
+        self._until = min(until, self._since + SILENCE_SECONDS + self._patience)
+        self._watchdog.add(self)
+        try:
+            message = await self.connection.runtime.read(self.call)
+        finally:
+            self._watchdog.remove(self)
+        self.connection.heard_at = monotonic()
+        return message
+
+    async def review(self, now: float) -> None:
+        if now > self._since + PROBE_SECONDS:
+            await self.connection.probe()
+        if now > min(self._until, max(self._since, self.connection.heard_at) + PROBE_SECONDS + self._patience):
+            self.call.cancel()
+
+
+class Watchdog:
+    """Reviews the streams that are being read. It runs only while there are any."""
+
+    def __init__(self, runtime: Runtime, closed: Signal) -> None:
+        self._runtime = runtime
+        self._closed = closed
+        self._streams: set[Stream] = set()
+        self._mutex = threading.RLock()
+        self._is_running = False
+
+    def add(self, stream: Stream) -> None:
+        with self._mutex:
+            self._streams.add(stream)
+            if not self._is_running:
+                self._runtime.spawn("watchdog", self._run())
+                self._is_running = True
+
+    def remove(self, stream: Stream) -> None:
+        with self._mutex:
+            self._streams.discard(stream)
+
+    async def _run(self) -> None:
+        while True:
+            is_closed = await self._closed.wait_until(monotonic() + 0.1)
+            with self._mutex:
+                streams = list(self._streams)
+                self._is_running = bool(streams) and not is_closed
+                if not self._is_running:
+                    break
+            now = monotonic()
+            for stream in streams:
+                try:
+                    await stream.review(now)
+                except CLOSED_CHANNEL:
+                    stream.call.cancel()
+        for stream in streams:
+            stream.call.cancel()

@@ -1,0 +1,44 @@
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Generator
+from typing import Any, TypeVar
+
+from ._transport import Transport
+
+H = TypeVar("H", bound="Handle")
+log = logging.getLogger("swiftwater")
+
+
+class Handle:
+    """Something that starts when it is awaited, or with an `async with` block, which also ends it."""
+
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
+        self._has_started = False
+
+    def __await__(self: H) -> Generator[Any, None, H]:
+        return self._started().__await__()
+
+    async def __aenter__(self: H) -> H:
+        return await self._started()
+
+    async def _started(self: H) -> H:
+        if not self._has_started:
+            self._transport.check_usable()
+            self._has_started = True
+            try:
+                await self._start()
+            except BaseException:
+                self._has_started = False
+                raise
+        return self
+
+    async def _start(self) -> None:
+        raise NotImplementedError
+
+    async def _call_back(self, callback: Callable[..., object], *arguments: object) -> None:
+        try:
+            await self._transport.runtime.call_back(callback, *arguments)
+        except Exception:
+            log.exception("a callback failed")

@@ -1,0 +1,201 @@
+"""Local copies of a prefix."""
+
+from __future__ import annotations
+
+import math
+import threading
+from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
+from typing import Any
+
+from ._errors import Compacted, Error, Unavailable
+from ._handle import Handle, log
+from ._runtime import Runtime
+from ._transport import Transport
+from ._values import Data, Value, to_bytes
+from ._watch import Watch, watch_after
+from .v1 import kv_pb2 as kv
+
+
+class Mirror:
+    """Lists a prefix, follows its changes, and lists it again whenever the watch ends."""
+
+    def __init__(self, transport: Transport, prefix: bytes) -> None:
+        # In order of creation.
+        self.values: dict[bytes, Value] = {}
+        self.revision = 0
+        self.mutex = threading.RLock()
+        self._transport = transport
+        self._prefix = prefix
+        self._watch: Watch | None = None
+        self._is_closed = False
+
+    @property
+    def is_over(self) -> bool:
+        return self._is_closed or self._transport.closed.is_set()
+
+    @property
+    def is_cut_off(self) -> bool:
+        watch = self._watch
+        return self.is_over or not watch or watch._is_broken
+
+    async def advance(self) -> bool:
+        """Waits until the values may have changed, and returns False at the end. Only the first listing can raise `Unavailable`."""
+        while not self.is_over:
+            try:
+                if await (self._follow(self._watch) if self._watch else self._list()):
+                    return True
+            except Error as error:
+                self._watch = None
+                if isinstance(error, Unavailable) and self.revision:
+                    log.warning("a view is waiting for the cluster: %s", error)
+                elif not isinstance(error, Compacted) and not self.is_over:
+                    raise
+        self.close()
+        return False
+
+    def close(self) -> None:
+        self._is_closed = True
+        if watch := self._watch:
+            watch._stop()
+
+    async def _list(self) -> bool:
+        listing = await self._transport.range(kv.RangeRequest(prefix=self._prefix))
+        values = {entry.key: entry.value for entry in sorted(listing, key=lambda entry: entry.created)}
+        with self.mutex:
+            self.values = values
+            self.revision = listing.revision
+        self._watch = watch_after(self._transport, listing, kv.WatchRequest(prefix=self._prefix))
+        return True
+
+    async def _follow(self, watch: Watch) -> bool:
+        changes = await watch._take_changes()
+        with self.mutex:
+            for change in changes:
+                if change.value is None:
+                    self.values.pop(change.key, None)
+                else:
+                    self.values[change.key] = change.value
+                self.revision = change.revision
+        return bool(changes)
+
+
+class MirrorMapping(Mapping[bytes, Value]):
+    def __init__(self, mirror: Mirror, runtime: Runtime) -> None:
+        self._mirror = mirror
+        self._runtime = runtime
+
+    def __getitem__(self, key: Data) -> Value:
+        with self._checked.mutex:
+            return self._mirror.values[to_bytes(key)]
+
+    def __len__(self) -> int:
+        with self._checked.mutex:
+            return len(self._mirror.values)
+
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(self.copy())
+
+    def items(self) -> ItemsView[bytes, Value]:
+        return self.copy().items()
+
+    def values(self) -> ValuesView[Value]:
+        return self.copy().values()
+
+    def copy(self) -> dict[bytes, Value]:
+        """All keys and values as of one revision."""
+        with self._checked.mutex:
+            return self._mirror.values.copy()
+
+    @property
+    def revision(self) -> int:
+        return self._checked.revision
+
+    @property
+    def is_cut_off(self) -> bool:
+        """True while the view receives no changes, and so may be outdated."""
+        return self._checked.is_cut_off
+
+    @property
+    def _checked(self) -> Mirror:
+        if owner := self._runtime.foreign_owner():
+            raise Error(f"this view belongs to {owner}, and gets no changes here: get a new one from the client")
+        if not self._mirror.revision:
+            raise Error("this view has not started yet: use `await` or `async with`")
+        return self._mirror
+
+
+class View(Handle, MirrorMapping):
+    """A read-only mapping of the keys under a prefix, which follows the store by whole revisions. Reading it makes no call.
+
+    Keys are bytes, but a lookup also accepts text. During an outage the view keeps its content, and `is_cut_off` is true.
+    """
+
+    def __init__(self, transport: Transport, prefix: Data, on_change: Callable[[Any], object] | None) -> None:
+        Handle.__init__(self, transport)
+        MirrorMapping.__init__(self, Mirror(transport, to_bytes(prefix)), transport.runtime)
+        self._on_change = on_change
+
+    def __hash__(self) -> int:
+        """`asyncio.gather` needs it."""
+        return id(self)
+
+    async def __aexit__(self, *_: object) -> None:
+        self._mirror.close()
+
+    async def close(self) -> None:
+        self._mirror.close()
+
+    async def _start(self) -> None:
+        await self._mirror.advance()
+        self._transport.runtime.spawn("view", self._run())
+
+    async def _run(self) -> None:
+        while True:
+            if self._on_change:
+                await self._call_back(self._on_change, self)
+            if not await self._advance():
+                return
+
+    async def _advance(self) -> bool:
+        reported = ""
+        while True:
+            try:
+                return await self._mirror.advance()
+            except Error as error:
+                # An operator may yet restore the right to read.
+                if str(error) != reported:
+                    reported = str(error)
+                    log.error("a view gets no changes: %s", error)
+                await self._transport.pause(1, math.inf)
+
+
+class Observer(Handle):
+    """An iterator of an election's leaders: first the current one's value, then each new one. None means that nobody leads."""
+
+    def __init__(self, transport: Transport, name: Data) -> None:
+        super().__init__(transport)
+        self._mirror = Mirror(transport, to_bytes(name) + b"/")
+        self._reported: tuple[bytes | None, Value | None] | None = None
+
+    async def __aexit__(self, *_: object) -> None:
+        self._mirror.close()
+
+    def __aiter__(self) -> Observer:
+        return self
+
+    async def __anext__(self) -> Value | None:
+        await self._started()
+        while not self._mirror.is_over:
+            leader = next(iter(self._mirror.values.items()), (None, None))
+            if leader != self._reported:
+                self._reported = leader
+                return leader[1]
+            await self._mirror.advance()
+        raise StopAsyncIteration
+
+    async def close(self) -> None:
+        """Ends the iteration. Another thread or task may be waiting in it."""
+        self._mirror.close()
+
+    async def _start(self) -> None:
+        await self._mirror.advance()
