@@ -35,6 +35,15 @@ public struct Listing: Sendable, Hashable {
     public var entries: [Entry]
     /// Watch from `revision + 1` to see every later change.
     public var revision: Revision
+    /// Takes no part in equality: a restored store lists the same as its original.
+    var cluster = ClusterID()
+
+    public static func == (left: Listing, right: Listing) -> Bool { left.revision == right.revision && left.entries == right.entries }
+
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(entries)
+        hasher.combine(revision)
+    }
 }
 
 /// The effect of one revision on one key.

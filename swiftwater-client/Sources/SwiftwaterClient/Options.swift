@@ -37,7 +37,7 @@ extension Swiftwater {
         case token(String)
     }
 
-    /// The authority that the client trusts, and the certificate that it shows. Files are PEM, and are read once.
+    /// The authority that the client trusts, and the certificate that it shows. Files are PEM, and are read again after a failure.
     public struct TLS: Sendable {
         let security: HTTP2ClientTransport.Posix.TransportSecurity
 

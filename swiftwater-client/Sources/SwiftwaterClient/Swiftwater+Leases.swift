@@ -25,17 +25,24 @@ extension Swiftwater {
     public func withLease<Result: Sendable>(
         ttl: Duration = .seconds(10), _ body: @escaping @Sendable (Lease) async throws -> Result
     ) async throws -> Result {
+        try await leaseScopes.run { awaitStop in try await holdLease(ttl: ttl, until: awaitStop, body) }
+    }
+
+    private func holdLease<Result: Sendable>(
+        ttl: Duration, until awaitStop: @escaping @Sendable () async throws -> Void,
+        _ body: @escaping @Sendable (Lease) async throws -> Result
+    ) async throws -> Result {
         let (granted, sent) = try await call(RPC.grant, .with { $0.ttlMs = ttl.asTimeToLive }, Retry(options))
         let lease = Lease(id: granted.id)
         let expiry = Watchdog(deadline: sent + ttl, error: SwiftwaterError(.lost, "lease \(lease.id) was not renewed for \(ttl)"))
         do {
-            let result = try await supervised(by: [expiry.run, { try await self.keepAlive(lease, ttl, sent, expiry) }]) {
+            let result = try await supervised(by: [awaitStop, expiry.run, { try await self.keepAlive(lease, ttl, sent, expiry) }]) {
                 try await body(lease)
             }
-            await release(lease)
+            await release(lease, ttl)
             return result
         } catch {
-            if !expiry.hasExpired { await release(lease) }
+            if !expiry.hasExpired { await release(lease, ttl) }
             throw error
         }
     }
@@ -58,8 +65,12 @@ extension Swiftwater {
 
     /// Ends a lease and deletes its keys. Does nothing when the lease has ended already.
     public func revoke(_ lease: Lease) async throws {
+        try await revoke(lease, within: options.timeout)
+    }
+
+    private func revoke(_ lease: Lease, within timeout: Duration) async throws {
         do {
-            _ = try await call(RPC.revoke, .with { $0.id = lease.id }, Retry(options, isWrite: true))
+            _ = try await call(RPC.revoke, .with { $0.id = lease.id }, Retry(options, isWrite: true, deadline: .now + timeout))
         } catch let error as SwiftwaterError where error.code == .notFound {}
     }
 
@@ -78,10 +89,10 @@ extension Swiftwater {
         }
     }
 
-    /// Revokes in a task of its own, because the caller may be cancelled.
-    private func release(_ lease: Lease) async {
+    /// Revokes in a task of its own, because the caller may be cancelled. After `ttl` the lease ends by itself.
+    private func release(_ lease: Lease, _ ttl: Duration) async {
         do {
-            try await Task { try await revoke(lease) }.value
+            try await Task { try await revoke(lease, within: min(ttl, options.timeout)) }.value
         } catch {
             telemetry.warn("could not revoke a lease; it ends after its time to live", ["lease": "\(lease.id)", "reason": "\(error)"])
         }

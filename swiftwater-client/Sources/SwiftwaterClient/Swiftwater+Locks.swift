@@ -1,4 +1,6 @@
 #if NIO
+import Synchronization
+
 /// A lock that the caller holds.
 public struct HeldLock: Sendable, Hashable {
     /// The holder's key in the lock's queue. Deleting it takes the lock away.
@@ -12,7 +14,8 @@ public struct HeldLock: Sendable, Hashable {
 extension Swiftwater {
     /// Waits for a lock, runs `body`, and releases the lock. Waiters get their turn in order of arrival.
     ///
-    /// When the lock is lost, this cancels `body`, waits for it, and throws ``SwiftwaterError/Code/lost``.
+    /// When the lock is lost, this cancels `body`, waits for it, and throws ``SwiftwaterError/Code/lost``. A waiter that loses its
+    /// place, as in an outage, joins the queue again. To give up waiting, cancel the task.
     ///
     /// - Parameters:
     ///   - name: The lock. Its queue takes up the prefix `name/`.
@@ -21,6 +24,26 @@ extension Swiftwater {
     ///   - body: The work that needs the lock.
     public func withLock<Result: Sendable>(
         _ name: String, value: Value = "", ttl: Duration = .seconds(10), _ body: @escaping @Sendable (HeldLock) async throws -> Result
+    ) async throws -> Result {
+        let stage = Mutex(LockStage.joining)
+        while true {
+            do {
+                return try await withPlace(in: name, value: value, ttl: ttl) { lock in
+                    stage.withLock { $0 = .waiting }
+                    try await self.waitForTurn(of: lock, in: .prefix("\(name)/"))
+                    try Task.checkCancellation()
+                    stage.withLock { $0 = .entered }
+                    return try await body(lock)
+                }
+            } catch let error as SwiftwaterError where stage.withLock({ $0.joinsAgain(after: error.code) }) {
+                try await Task.sleep(for: .milliseconds(Int.random(in: 100...300)))
+            }
+        }
+    }
+
+    /// Runs `body` for as long as the caller has a key in the lock's queue.
+    private func withPlace<Result: Sendable>(
+        in name: String, value: Value, ttl: Duration, _ body: @escaping @Sendable (HeldLock) async throws -> Result
     ) async throws -> Result {
         try await withLease(ttl: ttl) { [self] lease in
             let key: Key = "\(name)/\(String(lease.id, radix: 16))"
@@ -32,10 +55,7 @@ extension Swiftwater {
                 try await self.waitForDeletion(of: key, created: token)
                 throw lock.loss
             }
-            return try await supervised(by: [watchOwnKey]) {
-                try await self.waitForTurn(of: lock, in: .prefix("\(name)/"))
-                return try await body(lock)
-            }
+            return try await supervised(by: [watchOwnKey]) { try await body(lock) }
         }
     }
 
@@ -53,16 +73,34 @@ extension Swiftwater {
 
     /// Watches only the predecessor, so that a release wakes one waiter.
     private func waitForTurn(of lock: HeldLock, in range: KeyRange) async throws {
+        var reported: Set<Key> = []
         while true {
             let queue = try await persisting { try await list(range) }.entries.sorted { $0.created < $1.created }
-            guard let place = queue.firstIndex(where: { $0.created == lock.token }) else { throw lock.loss }
+            guard let place = queue.firstIndex(where: { $0.key == lock.key && $0.created == lock.token }) else { throw lock.loss }
             guard place > 0 else { return }
+            if let plain = queue[..<place].first(where: { $0.lease == nil }), reported.insert(plain.key).inserted {
+                telemetry.warn("a key without a lease blocks the lock; delete the key, or rename the lock", ["key": "\(plain.key)"])
+            }
             try await waitForDeletion(of: queue[place - 1].key, created: queue[place - 1].created)
         }
     }
 
     private func waitForDeletion(of key: Key, created: Revision) async throws {
         for try await listing in follow(.key(key)) where listing.entries.first?.created != created { return }
+    }
+}
+
+/// The furthest that a call of `withLock` has come.
+private enum LockStage {
+    case joining, waiting, entered
+
+    /// Joining for the first time is a call with a timeout. A waiter outlasts any outage.
+    func joinsAgain(after code: SwiftwaterError.Code) -> Bool {
+        switch self {
+        case .joining: code == .lost
+        case .waiting: [.lost, .notFound, .unavailable, .outcomeUnknown, .resourceExhausted].contains(code)
+        case .entered: false
+        }
     }
 }
 

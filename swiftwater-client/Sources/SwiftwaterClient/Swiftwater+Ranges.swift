@@ -20,8 +20,8 @@ extension Swiftwater {
     /// Reads a whole range into memory, together with the revision that was read.
     public func list(_ range: KeyRange, at revision: Revision? = nil, consistency: Consistency = .linearizable) async throws -> Listing {
         let entries = Mutex<[Entry]>([])
-        let revision = try await scan(.init(range, revision, consistency)) { page in entries.withLock { $0 += page.map(Entry.init) } }
-        return Listing(entries: entries.withLock { $0 }, revision: revision)
+        let read = try await scan(.init(range, revision, consistency)) { page in entries.withLock { $0 += page.map(Entry.init) } }
+        return Listing(entries: entries.withLock { $0 }, revision: read.revision, cluster: read.cluster)
     }
 
     /// Counts the keys of a range.
@@ -33,11 +33,15 @@ extension Swiftwater {
 
     /// Passes on each page, and returns the revision read. A new attempt continues after the last key, at that revision.
     @discardableResult
-    private func scan(_ request: ProtoRangeRequest, receive: @escaping @Sendable ([ProtoKeyValue]) async -> Void) async throws -> Revision {
+    private func scan(
+        _ request: ProtoRangeRequest, receive: @escaping @Sendable ([ProtoKeyValue]) async -> Void
+    ) async throws -> (revision: Revision, cluster: ClusterID) {
         let rest = Mutex(request)
+        let cluster = Mutex(ClusterID())
         try await telemetry.measure(RPC.range.descriptor) {
             try await retrying(Retry(options)) { attempt in
                 try await attempt.stream(RPC.range, rest.withLock { $0 }) { page in
+                    try cluster.withLock { try $0.confirm(page.clusterID) }
                     rest.withLock { rest in
                         if rest.atRevision == 0 { rest.atRevision = page.revision }
                         if let last = page.entries.last { rest.startAfter = last.key }
@@ -46,7 +50,7 @@ extension Swiftwater {
                 }
             }
         }
-        return rest.withLock { $0.atRevision }
+        return (rest.withLock { $0.atRevision }, cluster.withLock { $0 })
     }
 }
 

@@ -5,7 +5,8 @@ import Synchronization
 extension Swiftwater {
     /// Streams the changes of a range: in order, each once, across failures of members and outages of any length.
     ///
-    /// The feed throws ``SwiftwaterError/Code/outOfRange`` when the store has compacted a revision that the watch has yet to see.
+    /// The feed throws ``SwiftwaterError/Code/outOfRange`` when the store has compacted a revision that the watch has yet to see,
+    /// or was wiped, restored or rebuilt.
     ///
     /// - Parameters:
     ///   - range: The keys to watch.
@@ -22,14 +23,17 @@ extension Swiftwater {
 
     /// Streams the content of a small range: first as it is, then whenever it changes.
     ///
-    /// The feed may skip intermediate states. In return it outlives compaction, by reading the range again.
+    /// The feed may skip intermediate states. In return it outlives compaction and a replaced store, by reading the range again.
     public func follow(_ range: KeyRange) -> Feed<Listing> {
         Feed { send in
             try await persisting(through: [.unavailable, .resourceExhausted, .outOfRange]) {
                 var listing = try await self.list(range)
                 var entries = Dictionary(listing.entries.map { ($0.key, $0) }, uniquingKeysWith: { $1 })
                 await send([listing])
-                for try await batch in self.changeBatches(of: range, from: listing.revision + 1) {
+                let batches = Feed<[Change]> { [listing] send in
+                    try await self.watch(range, from: listing.revision + 1, in: listing.cluster, withPrevious: false) { await send([$0]) }
+                }
+                for try await batch in batches {
                     for change in batch {
                         entries[change.key] = change.entry
                         listing.revision = change.revision
@@ -42,9 +46,10 @@ extension Swiftwater {
     }
 
     private func watch(
-        _ range: KeyRange, from revision: Revision?, withPrevious: Bool, receive: @escaping @Sendable ([Change]) async -> Void
+        _ range: KeyRange, from revision: Revision?, in cluster: ClusterID = ClusterID(), withPrevious: Bool,
+        receive: @escaping @Sendable ([Change]) async -> Void
     ) async throws {
-        let position = Mutex(WatchPosition(next: revision ?? 0))
+        let position = Mutex(WatchPosition(next: revision ?? 0, cluster: cluster))
         try await persisting {
             try await retrying(Retry(options)) { attempt in
                 let request = ProtoWatchRequest(range) {
@@ -52,7 +57,7 @@ extension Swiftwater {
                     $0.withPrevious = withPrevious
                 }
                 try await attempt.stream(RPC.watch, request) { message in
-                    let changes = position.withLock { $0.advance(by: message) }
+                    let changes = try position.withLock { try $0.advance(by: message) }
                     if !changes.isEmpty { await receive(changes) }
                 }
                 throw SwiftwaterError(.unavailable, "the member ended the watch")
@@ -65,9 +70,11 @@ extension Swiftwater {
 private struct WatchPosition {
     /// Invariant: all changes before this revision were passed on, and no others.
     var next: Revision
+    var cluster: ClusterID
     var incomplete: [Change] = []
 
-    mutating func advance(by message: ProtoWatchResponse) -> [Change] {
+    mutating func advance(by message: ProtoWatchResponse) throws -> [Change] {
+        try cluster.confirm(message.clusterID)
         // OUT_OF_RANGE follows such a message.
         guard message.compactedRevision == 0 else { return [] }
         incomplete += message.changes.map(Change.init)

@@ -14,6 +14,9 @@ extension Swiftwater: Service {}
 public final class Swiftwater: Sendable {
     enum Phase { case new, running, stopped }
 
+    /// The longest time for which a stopping client waits for its leases to be revoked.
+    private static let stopTimeout = Duration.seconds(5)
+
     let options: Options
     let members: [Member]
     let telemetry: Telemetry
@@ -22,6 +25,7 @@ public final class Swiftwater: Sendable {
     let preferred = Atomic(0)
     let session = Cached<Session>()
     let token = Cached<String>()
+    let leaseScopes = LeaseScopes()
 
     /// Makes a client without connecting.
     ///
@@ -39,6 +43,8 @@ public final class Swiftwater: Sendable {
     }
 
     /// Keeps the connections until the task is cancelled or its `ServiceGroup` shuts down. A client runs once.
+    ///
+    /// Before it stops, the client cancels the work that holds its leases and locks, and waits up to five seconds for their release.
     ///
     /// List the client before the services that use it: a group stops its services in reverse order.
     public func run() async throws {
@@ -63,13 +69,16 @@ public final class Swiftwater: Sendable {
     }
 
     private func connect() async throws {
-        try await withTaskCancellationHandler {
-            try await withThrowingDiscardingTaskGroup { group in
-                for member in members { group.addTask { try await member.grpc.runConnections() } }
+        // The connections outlive this task's cancellation, because revoking the leases needs them.
+        let (cancelled, cancel) = AsyncStream<Void>.makeStream()
+        let connections = Task {
+            try await supervised(by: members.map { member in { @Sendable in try await member.run() } }) { [self] in
+                defer { phase.withLock { $0 = .stopped } }
+                for await _ in cancelled {}
+                try await leaseScopes.stop(until: .now + Self.stopTimeout)
             }
-        } onCancel: {
-            phase.withLock { $0 = .stopped }
         }
+        try await withTaskCancellationHandler(operation: { try await connections.value }, onCancel: { cancel.finish() })
     }
 }
 

@@ -33,6 +33,10 @@ public struct SwiftwaterError: Error, Hashable, CustomStringConvertible {
     public let code: Code
     /// An explanation for people.
     public let message: String
+    /// Waiting cannot help, whatever the code.
+    var isPermanent = false
+
+    static let stopped = SwiftwaterError(.stopped, "the client has stopped")
 
     public init(_ code: Code, _ message: String) {
         self.code = code

@@ -70,8 +70,8 @@ public final class SwiftwaterProvider<Document: FileConfigSnapshot>: Sendable {
             return try Document(data: data.bytes, providerName: providerName, parsingOptions: parsingOptions)
         }
         state.withLock { state in
-            // A reload can overtake the watch.
-            guard listing.revision > state.source.revision else { return }
+            // A reload can overtake the watch. The revisions of another store do not compare.
+            guard listing.revision > state.source.revision || listing.cluster.conflicts(with: state.source.cluster.value) else { return }
             defer { state.source = listing }
             guard listing.entries != state.source.entries else { return }
             state.snapshot.document = document

@@ -17,8 +17,15 @@ final class Attempt: Sendable {
         var isNotApplied: Bool { !wasSent || hasTrailer("swiftwater-not-applied") }
         var isSessionExpired: Bool { hasTrailer("swiftwater-session-expired") }
         var reason: String { status.cause.map { "\(status.message) (\($0))" } ?? status.message }
+        var isRateLimited: Bool { hasReason("rateLimited") }
+        var isOverload: Bool { ["rateLimited", "tooManyWaiting", "atLimit", "tooManySignIns"].contains(where: hasReason) }
+        /// One side rejected the other's certificate, or the member does not speak TLS. Only the TLS library's message shows that.
+        var isTLSRejection: Bool {
+            !wasSent && reason.contains(#/CERTIFICATE|ALERT_UNKNOWN_CA|WRONG_VERSION_NUMBER|failedToValidateHostname/#)
+        }
 
         private func hasTrailer(_ name: String) -> Bool { status.metadata[stringValues: name].contains("1") }
+        private func hasReason(_ name: String) -> Bool { status.metadata[stringValues: "swiftwater-reason"].contains(name) }
     }
 
     /// Above the largest answer, 16 MiB: refusing an answer would hide that a write was applied.
@@ -27,6 +34,7 @@ final class Attempt: Sendable {
     private static let streamSilence = Duration.seconds(30)
 
     let start = Instant.now
+    let connection: Connection
     private let member: Member
     private let metadata: Metadata
     private let timeout: Duration
@@ -39,12 +47,15 @@ final class Attempt: Sendable {
         if let token { metadata.addString("Bearer \(token)", forKey: "authorization") }
         self.metadata = metadata
         self.member = member
+        connection = member.connection
         self.timeout = timeout
         self.telemetry = telemetry
     }
 
     func unary<Request, Response>(_ method: RPC.Method<Request, Response>, _ request: Request) async throws -> Response {
         let answer = Mutex<Response?>(nil)
+        connection.state.unaryCalls.add(1, ordering: .relaxed)
+        defer { connection.state.unaryCalls.subtract(1, ordering: .relaxed) }
         do {
             try await exchange(method, request, timeout: timeout) { response in answer.withLock { $0 = response } }
             guard let answer = answer.withLock({ $0 }) else { throw RPCError(code: .unknown, message: "the call ended without an answer") }
@@ -56,7 +67,7 @@ final class Attempt: Sendable {
 
     /// A stream has no deadline, but fails when the member is silent. Time spent in `receive` does not count as silence.
     func stream<Request, Response>(
-        _ method: RPC.Method<Request, Response>, _ request: Request, receive: @escaping @Sendable (Response) async -> Void
+        _ method: RPC.Method<Request, Response>, _ request: Request, receive: @escaping @Sendable (Response) async throws -> Void
     ) async throws {
         let silence = Watchdog(deadline: start + timeout, error: RPCError(code: .deadlineExceeded, message: "the member is silent"))
         do {
@@ -64,7 +75,7 @@ final class Attempt: Sendable {
                 try await self.exchange(method, request, timeout: nil) { response in
                     self.madeProgress.store(true, ordering: .relaxed)
                     silence.postpone(to: nil)
-                    await receive(response)
+                    try await receive(response)
                     silence.postpone(to: .now + Self.streamSilence)
                 }
             }
@@ -75,7 +86,7 @@ final class Attempt: Sendable {
 
     private func exchange<Request, Response>(
         _ method: RPC.Method<Request, Response>, _ request: Request, timeout: Duration?,
-        receive: @escaping @Sendable (Response) async -> Void
+        receive: @escaping @Sendable (Response) async throws -> Void
     ) async throws {
         var options = CallOptions.defaults
         options.timeout = timeout
@@ -86,14 +97,15 @@ final class Attempt: Sendable {
             self.wasSent.store(true, ordering: .relaxed)
             try await writer.write(request)
         }
-        try await member.grpc.bidirectionalStreaming(
+        try await connection.grpc.bidirectionalStreaming(
             request: outgoing, descriptor: method.descriptor, serializer: ProtobufSerializer<Request>(),
             deserializer: ProtobufDeserializer<Response>(), options: options
         ) { response in
             for try await part in try response.accepted.get().bodyParts {
                 guard case .message(let message) = part else { return }
+                self.member.hasAnswered.store(true, ordering: .relaxed)
                 self.telemetry.answered(self.member)
-                await receive(message)
+                try await receive(message)
             }
             throw RPCError(code: .unavailable, message: "the call ended without a status")
         }

@@ -1,42 +1,65 @@
 #if NIO
-import GRPCCore
 import GRPCNIOTransportHTTP2Posix
 import NIOCore
 import Synchronization
 
-/// The connection to one member.
+/// One endpoint, and the connection that new attempts use.
 final class Member: Sendable {
+    /// Limits the rate of new connections in an outage.
+    private static let shortestConnection = Duration.milliseconds(250)
+
     let endpoint: String
-    let grpc: GRPCClient<HTTP2ClientTransport.Posix>
     /// Keeps the log at one line for each outage.
     let isFailing = Atomic(false)
+    let hasAnswered = Atomic(false)
+    private let options: Swiftwater.Options
+    private let target: any ResolvableTarget & Sendable
+    private let current: Mutex<Connection>
+    private let transports = AsyncStream<@Sendable () async throws -> Void>.makeStream()
+
+    var connection: Connection { current.withLock { $0 } }
 
     init(endpoint: String, options: Swiftwater.Options) throws {
         guard options.tls != nil || !endpoint.lowercased().hasPrefix("https://") else {
             throw SwiftwaterError(.invalidArgument, "the endpoint '\(endpoint)' requires TLS; set options.tls")
         }
         self.endpoint = endpoint
-        let config = HTTP2ClientTransport.Posix.Config.defaults {
-            // In transport 2.9, pings stop for good on an idle connection unless they are allowed without calls. Each ping also restarts
-            // the timeout, so the interval must be the longer one.
-            $0.connection.keepalive = .init(time: options.attemptTimeout * 1.5, timeout: options.attemptTimeout, allowWithoutCalls: true)
-            // gRPC's default would leave a restarted member unused for up to two minutes.
-            $0.backoff = .init(initial: .milliseconds(50), max: .seconds(1), multiplier: 1.6, jitter: 0.2)
-        }
-        let security = options.tls?.security ?? .plaintext
-        grpc = GRPCClient(transport: try .http2NIOPosix(target: Self.target(endpoint), transportSecurity: security, config: config))
+        self.options = options
+        target = try Self.target(endpoint)
+        let first = try Connection(to: target, after: nil, options: options)
+        current = Mutex(first)
+        transports.continuation.yield(first.run)
     }
 
-    private static func target(_ endpoint: String) throws -> any ResolvableTarget {
+    /// Runs the connections until the task is cancelled.
+    func run() async throws {
+        try await withThrowingDiscardingTaskGroup { group in
+            for await transport in transports.stream { group.addTask { try await transport() } }
+        }
+    }
+
+    /// Gives later attempts a new connection. It resolves a name again, and a load balancer may pass it to another member.
+    /// Calls on the old connection go on.
+    func replace(_ failed: Connection) {
+        current.withLock { current in
+            guard current === failed, failed.created + Self.shortestConnection <= .now else { return }
+            // If the TLS files are unreadable by now, the old connection keeps reconnecting with what it has read.
+            guard let next = try? Connection(to: target, after: failed, options: options) else { return }
+            current = next
+            transports.continuation.yield(next.run)
+        }
+    }
+
+    private static func target(_ endpoint: String) throws -> any ResolvableTarget & Sendable {
         guard let parts = endpoint.wholeMatch(of: #/(?i:https?://)?(?:\[(.+)\]|([\w.-]+)):(\d+)/?/#),
             let host = (parts.1 ?? parts.2).map(String.init),
             let port = Int(parts.3), (1...65535).contains(port)
         else { throw SwiftwaterError(.invalidArgument, "the endpoint '\(endpoint)' is not host:port") }
         // A DNS target would put an IP address into TLS's server name, which RFC 6066 forbids.
         switch try? NIOCore.SocketAddress(ipAddress: host, port: port) {
-        case .v4: return .ipv4(address: host, port: port)
-        case .v6: return .ipv6(address: host, port: port)
-        default: return .dns(host: host, port: port)
+        case .v4: return ResolvableTargets.IPv4.ipv4(address: host, port: port)
+        case .v6: return ResolvableTargets.IPv6.ipv6(address: host, port: port)
+        default: return ResolvableTargets.DNS(host: host, port: port)
         }
     }
 }

@@ -1,7 +1,7 @@
 #if NIO
 /// The rules for repeating one call, and the state that they need.
 struct Retry {
-    enum Step { case nextMember, signInAgain }
+    enum Step { case nextMember, sameMember, signInAgain }
 
     /// The write was not applied, and may be sent in a new session.
     struct SessionExpired: Error {}
@@ -29,7 +29,10 @@ struct Retry {
             if failure.timedOut { timeouts += 1 }
             if isWrite, !failure.isNotApplied { isInDoubt = true }
             return .nextMember
-        case .resourceExhausted where isInDoubt || failure.madeProgress:
+        case .resourceExhausted where failure.isRateLimited:
+            // Each member enforces the rate by itself, so moving on would evade it.
+            return .sameMember
+        case .resourceExhausted where failure.isOverload || isInDoubt || failure.madeProgress:
             return .nextMember
         case .unauthenticated where !hasSignedInAgain:
             guard case .named = options.user else { break }
@@ -66,7 +69,7 @@ func persisting<Result>(
     while true {
         do {
             return try await work()
-        } catch let error as SwiftwaterError where codes.contains(error.code) {
+        } catch let error as SwiftwaterError where codes.contains(error.code) && !error.isPermanent {
             try await Task.sleep(for: .milliseconds(Int.random(in: 100...300)))
         }
     }

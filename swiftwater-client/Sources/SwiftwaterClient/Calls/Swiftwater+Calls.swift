@@ -49,21 +49,31 @@ extension Swiftwater {
     private func askMembers<Result>(_ retry: inout Retry, _ ask: (Attempt) async throws -> Result) async throws -> Result {
         var place = preferred.load(ordering: .relaxed)
         var reasons = [String?](repeating: nil, count: members.count)
+        var overload: SwiftwaterError?
+        var rejectedByTLS: Set<Int> = []
         while true {
             try checkInterruption()
             let bearer = try await bearerToken(for: retry)
             let timeout = retry.attemptTimeout(members: members.count)
-            guard timeout > .zero else { throw timedOut(reasons.compactMap { $0 }) }
+            guard timeout > .zero else { throw overload ?? timedOut(reasons.compactMap { $0 }) }
+            let attempt = Attempt(members[place], token: bearer, timeout: timeout, telemetry: telemetry)
             do {
-                return try await ask(Attempt(members[place], token: bearer, timeout: timeout, telemetry: telemetry))
+                return try await ask(attempt)
             } catch let failure as Attempt.Failure {
+                // The deadline may cut the last attempt short, which says nothing about the member.
+                if !failure.timedOut { overload = failure.isOverload ? SwiftwaterError(failure.code, failure.reason) : nil }
                 switch try retry.step(after: failure) {
                 case .signInAgain:
                     token.discard { $0 == bearer }
+                case .sameMember:
+                    try await retry.backOff(members: 1)
                 case .nextMember:
                     try checkInterruption()
                     telemetry.failed(members[place], reason: failure.reason)
                     if reasons[place] == nil || !failure.timedOut { reasons[place] = "\(members[place].endpoint): \(failure.reason)" }
+                    if failure.code == .unavailable { members[place].replace(attempt.connection) }
+                    if failure.isTLSRejection { rejectedByTLS.insert(place) }
+                    if rejectedByTLS.count == members.count { try checkTLSHasWorked(reasons.compactMap { $0 }) }
                     let next = (place + 1) % members.count
                     _ = preferred.compareExchange(expected: place, desired: next, ordering: .relaxed)
                     place = next
@@ -75,7 +85,16 @@ extension Swiftwater {
 
     private func checkInterruption() throws {
         try Task.checkCancellation()
-        guard phase.withLock({ $0 != .stopped }) else { throw SwiftwaterError(.stopped, "the client has stopped") }
+        guard phase.withLock({ $0 != .stopped }) else { throw SwiftwaterError.stopped }
+    }
+
+    /// Settings that have never worked are wrong. A later rejection is an outage, such as a member's certificate that awaits renewal.
+    private func checkTLSHasWorked(_ reasons: [String]) throws {
+        if members.contains(where: { $0.hasAnswered.load(ordering: .relaxed) }) { return }
+        let remedy = "TLS failed with every endpoint; check options.tls, and that the members' certificates name the endpoints"
+        var error = SwiftwaterError(.unavailable, ([remedy] + reasons).joined(separator: "; "))
+        error.isPermanent = true
+        throw error
     }
 
     private func timedOut(_ reasons: [String]) -> SwiftwaterError {
