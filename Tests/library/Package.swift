@@ -23,6 +23,12 @@ let package = Package(
                 .product(name: "InMemoryLogging", package: "swift-log"),
                 .product(name: "MetricsTestKit", package: "swift-metrics"),
                 .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
-            ])
+            ], path: "Sources"),
+        .executableTarget(
+            name: "Driver",
+            dependencies: [
+                .product(name: "SwiftwaterClient", package: "swiftwater-client"),
+                .product(name: "Logging", package: "swift-log"),
+            ], path: "Driver"),
     ]
 )

@@ -58,10 +58,10 @@ private final class Forward: ChannelInboundHandler, Sendable {
 
 extension Cluster {
     /// Gives `body` a client with an open session through a relay. With `detour`, its second endpoint is the member itself.
-    func relayed(detour: Bool, options: Swiftwater.Options = patient, _ body: (Relay, Swiftwater) async throws -> Void) async throws {
+    func relayed(detour: Bool, _ body: (Relay, Swiftwater) async throws -> Void) async throws {
         let relay = try await Relay(to: ports[0])
         defer { relay.close() }
-        try await Swiftwater.withClient(endpoints: [relay.endpoint] + (detour ? endpoints : []), options: options) { client in
+        try await Swiftwater.withClient(endpoints: [relay.endpoint] + (detour ? endpoints : []), options: Self.patient) { client in
             try await client.delete("nothing")
             try await body(relay, client)
         }

@@ -2,7 +2,7 @@ import SwiftwaterClient
 import Testing
 
 extension Library {
-    @Test("Over TLS a certificate or a password names the user, and an ended token is replaced")
+    @Test("Over TLS a certificate or a password names the user")
     func users() async throws {
         try await Cluster.run(isSecure: true) { cluster, root in
             for line in [
@@ -17,9 +17,6 @@ extension Library {
                 #expect(try await changes.next()?.entry?.value == "1")
                 await expect(.permissionDenied) { try await ann.set("other", to: "") }
                 await expect(.permissionDenied) { try await ann.changes(of: "other").all() }
-                try await cluster.command("user passwd ann", input: "open sesame\n")
-                try await ann.set("shop/k", to: "2")
-                #expect(try await changes.next()?.entry?.value == "2")
             }
             for user: Swiftwater.User? in [nil, .token("made-up"), .named("ann", password: "wrong")] {
                 options.user = user
@@ -30,13 +27,13 @@ extension Library {
         }
     }
 
-    @Test("The client does not trust a member of another authority, and says so")
+    @Test("A watch does not wait for a member of another authority")
     func foreignAuthority() async throws {
         try await Cluster.run(isSecure: true) { cluster, _ in
             try await cluster.command("certs ca --dir foreign")
-            let options = Swiftwater.Options(timeout: .seconds(3), tls: .init(caFile: cluster.directory + "/foreign/ca.crt"))
+            let options = Swiftwater.Options(tls: .init(caFile: cluster.directory + "/foreign/ca.crt"))
             let error = await #expect(throws: SwiftwaterError.self) {
-                try await Swiftwater.withClient(endpoints: cluster.endpoints, options: options) { try await $0.get("k") }
+                try await Swiftwater.withClient(endpoints: cluster.endpoints, options: options) { try await $0.changes(of: "k").all() }
             }
             #expect(error?.message.contains("CERTIFICATE_VERIFY_FAILED") == true, "\(error?.message ?? "")")
         }

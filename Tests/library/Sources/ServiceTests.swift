@@ -30,9 +30,9 @@ extension Library {
         }
     }
 
-    @Test("The provider follows its key, and keeps the last good document")
+    @Test("The provider follows its key, also into a new store, and keeps the last good document")
     func configuration() async throws {
-        try await Cluster.run { _, client in
+        try await Cluster.run { cluster, client in
             let provider = SwiftwaterProvider<JSONSnapshot>(client: client, key: "config")
             let config = ConfigReader(provider: provider)
             try await client.set("config", to: #"{"http": {"limit": 1}}"#)
@@ -48,6 +48,10 @@ extension Library {
                 #expect(await limits.next(isolation: #isolation) == 2)
                 try await client.delete("config")
                 #expect(await limits.next(isolation: #isolation) == 0)
+                try await cluster.wipe()
+                #expect(try await client.get("config") == nil)
+                try await client.set("config", to: #"{"http": {"limit": 3}}"#)
+                #expect(await limits.next(isolation: #isolation) == 3)
             }
             following.cancel()
             try await following.value

@@ -1,14 +1,21 @@
 """The scenarios of test_client_rules.py, for the Swift library."""
 
+import subprocess
+
 import pytest
 import test_client_rules
 from client_drivers import scenarios_for
+from rig import ROOT
 
-pytestmark = [pytest.mark.suite(slow=True, seconds=200), pytest.mark.cluster(members=1)]
+# The time limit leaves out the fixtures, because the first build takes minutes.
+pytestmark = [pytest.mark.suite(slow=True, heavy=True, seconds=600), pytest.mark.cluster(members=1),
+              pytest.mark.timeout(300, func_only=True)]
 db = test_client_rules.db
 globals().update(scenarios_for("swift", test_client_rules))
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def clients():
+    """The `library` phase shares this build, and starts after all suites have ended."""
+    subprocess.run([ROOT / "scripts/test-library", "driver"], check=True)
     return ["swift"]

@@ -1,0 +1,132 @@
+import Foundation
+import Logging
+import SwiftwaterClient
+import Synchronization
+
+private struct Settings: Decodable {
+    let endpoints: [String]
+    let timeout: Double
+    let ca, cert, key, user, password: String?
+
+    var options: Swiftwater.Options {
+        var options = Swiftwater.Options(timeout: .seconds(timeout))
+        if let ca { options.tls = .init(caFile: ca) }
+        if let ca, let cert, let key { options.tls = .init(caFile: ca, certificateFile: cert, keyFile: key) }
+        if let user, let password { options.user = .named(user, password: password) }
+        return options
+    }
+}
+
+private struct Command: Decodable {
+    let id: Int
+    let op: String
+    let key, value, prefix, name: String?
+    let from: Revision?
+    let ttl: Double?
+    let target: Int?
+
+    func say(_ fields: [String: Any?]) {
+        var line = fields.mapValues { $0 ?? NSNull() }
+        line["id"] = id
+        do {
+            let data = try JSONSerialization.data(withJSONObject: line) + [UInt8(ascii: "\n")]
+            output.withLock { $0.write(data) }
+        } catch {
+            fatalError("cannot encode \(line): \(error)")
+        }
+    }
+}
+
+private let output = Mutex(FileHandle.standardOutput)
+
+/// Runs the Swift library for the scenarios that all clients share. Tests/python/clients/client_drivers.py has the protocol.
+@main private final class Driver: Sendable {
+    private let client: Swiftwater
+    private let running: Task<Void, any Error>
+    private let tasks = Mutex<[Int: Task<Void, Never>]>([:])
+    private let releases = Mutex<[Int: AsyncStream<Void>.Continuation]>([:])
+
+    static func main() throws {
+        LoggingSystem.bootstrap { StreamLogHandler.standardError(label: $0) }
+        let driver = try Driver(JSONDecoder().decode(Settings.self, from: Data(CommandLine.arguments[1].utf8)))
+        while let line = readLine() { driver.start(try JSONDecoder().decode(Command.self, from: Data(line.utf8))) }
+    }
+
+    private init(_ settings: Settings) throws {
+        client = try Swiftwater(endpoints: settings.endpoints, options: settings.options)
+        running = Task { [client] in try await client.run() }
+    }
+
+    private func start(_ command: Command) {
+        let task = Task {
+            do {
+                command.say(["result": try await perform(command)])
+            } catch {
+                command.say(["error": Self.kind(of: error), "message": "\(error)"])
+            }
+        }
+        tasks.withLock { $0[command.id] = task }
+    }
+
+    private func perform(_ command: Command) async throws -> String? {
+        let key = Key(command.key ?? "")
+        let value = command.value ?? ""
+        let range = KeyRange.prefix(Key(command.prefix ?? ""))
+        switch command.op {
+        case "get":
+            return try await client.get(key)?.value.string
+        case "set":
+            try await client.set(key, to: Value(value))
+        case "append":
+            try await client.append(bytes: value.utf8, to: key)
+        case "watch":
+            for try await change in client.changes(of: range, from: command.from) {
+                command.say(["event": "change", "key": "\(change.key)", "value": change.entry?.value.string, "revision": change.revision])
+            }
+        case "view":
+            for try await listing in client.follow(range) {
+                let entries = listing.entries.map { ("\($0.key)", $0.value.string ?? "") }
+                command.say(["event": "view", "entries": Dictionary(uniqueKeysWithValues: entries)])
+            }
+        case "observe":
+            for try await holder in client.holders(of: command.name ?? "") {
+                command.say(["event": "leader", "value": holder?.value.string])
+            }
+        case "lock":
+            try await hold(command)
+        case "release":
+            releases.withLock { $0[command.target ?? 0] }?.finish()
+        case "cancel":
+            tasks.withLock { $0[command.target ?? 0] }?.cancel()
+        case "close":
+            running.cancel()
+            try await running.value
+        default:
+            fatalError("unknown op '\(command.op)'")
+        }
+        return nil
+    }
+
+    private func hold(_ command: Command) async throws {
+        let (released, release) = AsyncStream<Void>.makeStream()
+        releases.withLock { $0[command.id] = release }
+        try await client.withLock(command.name ?? "", value: Value(command.value ?? ""), ttl: .seconds(command.ttl ?? 10)) { lock in
+            command.say(["event": "held", "token": lock.token, "key": "\(lock.key)"])
+            for await _ in released {}
+            // The library reports a loss by cancelling the block.
+            if Task.isCancelled { command.say(["event": "lost"]) }
+        }
+    }
+
+    private static func kind(of error: any Error) -> String {
+        guard let error = error as? SwiftwaterError else { return error is CancellationError ? "Cancelled" : "Error" }
+        switch error.code {
+        case .unavailable: return "Unavailable"
+        case .outcomeUnknown: return "OutcomeUnknown"
+        case .outOfRange: return "Compacted"
+        case .lost: return "LockLost"
+        case .stopped, .incompatible: return "Error"
+        case .invalidArgument, .failedPrecondition, .notFound, .resourceExhausted, .unauthenticated, .permissionDenied: return "Refused"
+        }
+    }
+}
