@@ -47,6 +47,25 @@ struct ChangesTests {
         await client.close()
     }
 
+    @Test("Another cluster ID ends it before that cluster's changes, and an older member without an ID does not")
+    func anotherStore() async throws {
+        let member = try await FakeMember()
+        defer { member.stop() }
+        member.watches.next(
+            Self.told(1, ("a", 1)), .tell(Wire.WatchMessage(revision: 1, cluster: 7)), Self.told(2, ("b", 2)),
+            .tell(Wire.WatchMessage(revision: 3, changes: [Self.change("c", 3)], cluster: 8)))
+        let client = Client.of([member])
+        var changes = client.changes(of: .prefix(""), from: 1).makeAsyncIterator()
+        #expect(try await keys(2, &changes) == ["a", "b"])
+        do {
+            _ = try await changes.next()
+            Issue.record("it goes on")
+        } catch {
+            #expect(error.isAnotherStore && error.earliestRevision == 0)
+        }
+        await client.close()
+    }
+
     @Test("What is compacted ends it, behind what came before, with an error that says from where on it can be had")
     func compacted() async throws {
         let member = try await FakeMember()

@@ -33,6 +33,10 @@ struct LockOrder: Equatable, Sendable {
         wait = ["0", "0s", "0ms"].contains(text) ? .zero : Durations.parse(text, hours: 365 * 24)
         guard wait != nil else { throw UsageError("--wait takes 0 or a duration such as 30s, not '\(text)'") }
     }
+
+    static func explanation(ofBlockingKey key: Bytes) -> String {
+        "the key \(Quoting.word(key)) has no lease, and blocks the lock's queue; delete that key, or choose another name for the lock"
+    }
 }
 
 extension CommandReference {
@@ -46,7 +50,8 @@ extension CommandReference {
             name: "lock", chapter: .keys, synopsis: ["NAME -- COMMAND…", "NAME"], summary: "run a command while holding a lock",
             details: [
                 "Waiters acquire the lock in arrival order. Exits with the command's exit code.",
-                "If the lock is lost, the command receives SIGTERM and the exit code is 2. SWIFTWATER_LOCK_TOKEN is a fencing",
+                "On a signal, the command and all its descendants receive SIGTERM, and the lock is released once they have ended.",
+                "If the lock is lost, they receive SIGTERM too, and the exit code is 2. SWIFTWATER_LOCK_TOKEN is a fencing",
                 "token: it increases with each holder, so other systems can reject writes from an earlier one.",
                 "Without a command: prints the token, and holds the lock until Ctrl-C.",
             ],
@@ -80,7 +85,7 @@ extension Runner {
                 return Printed()
             }
         } catch let error as ClientError {
-            if case .cancelled = error.kind { return interrupted }
+            if Task.isCancelled { return interrupted }
             throw error
         } catch let failure as Failure {
             return Printed(errors: "\(failure)\n", code: failure.code)
@@ -89,8 +94,9 @@ extension Runner {
             return failed("no member responded for \(ttl): another client may hold \(order.name) by now")
         } catch LockLoss.ended {
             return failed("\(order.name) is lost: its lease expired or its key was deleted")
-        } catch is LockTimeout {
-            return failed("gave up waiting: another client holds \(order.name)", code: .unavailable)
+        } catch let timeout as LockTimeout {
+            let cause = timeout.blockingKey.map(LockOrder.explanation) ?? "another client holds \(order.name)"
+            return failed("gave up waiting: \(cause)", code: .unavailable)
         } catch {
             return interrupted
         }
@@ -101,10 +107,8 @@ extension Runner {
     }
 
     private func run(_ command: [Bytes], holding lock: HeldLock) async throws -> ExitCode {
-        let ending = BlockingBox<ChildProcess.Ending>()
         let environment = [Bytes(utf8: "SWIFTWATER_LOCK_TOKEN=\(lock.token)"), Bytes(utf8: "SWIFTWATER_LOCK_KEY=").appending(lock.key)]
-        let child = try ChildProcess(inForeground: command, environment: environment) { ending.put($0) }
-        return switch await child.ended(ending) {
+        return switch try await SupervisedCommand().run(command, environment: environment) {
         case .exited(let code): ExitCode(rawValue: code)
         // As a shell says it.
         case .killed(let signal): ExitCode(rawValue: 128 + signal)

@@ -129,13 +129,13 @@ package struct Program: Sendable {
     private func prompt(_ given: Grammar.Connection) throws(UsageError) -> Printed {
         var connection = given
         if let failure = try signIn(&connection) { return failure }
-        var prompt = Prompt(client: try client(connection), style: connection.output == .json ? .json : .prompt)
+        var prompt = Prompt(client: try client(connection, waitsForRateLimit: true), style: connection.output == .json ? .json : .prompt)
         prompt.hint = etcdctl.hint(for: connection)
         prompt.connect = { [connection] list throws(UsageError) in
             var next = connection
             (next.endpoints, next.needsTLS, next.token) = (list.endpoints, list.needsTLS, nil)
             if let failure = try signIn(&next) { throw UsageError(String(failure.errors.dropLast())) }
-            return try client(next)
+            return try client(next, waitsForRateLimit: true)
         }
         defer { blocking { [prompt] in await prompt.client.close() } }
         return Printed(code: prompt.run())
@@ -156,7 +156,8 @@ package struct Program: Sendable {
             if request == .endpointHealth(ofCluster: false), connection.endpoints == nil, try environmentEndpoints() == nil {
                 connection.endpoints = [Self.defaultEndpoint]
             }
-            let client = try client(try Lab.connection(connection, for: request, environment(Self.environmentVariable)))
+            let target = try Lab.connection(connection, for: request, environment(Self.environmentVariable))
+            let client = try client(target, waitsForRateLimit: true)
             return run(request, by: Runner(client: client, style: connection.output == .json ? .json : .plain, write: writeAll))
         }
     }
@@ -194,12 +195,17 @@ package struct Program: Sendable {
     }
 
     /// With `others`, it calls the connection's endpoints and those, and learns no more.
-    package func client(_ connection: Grammar.Connection, andOnly others: [Endpoint]? = nil, onOutage: OutageHandler? = nil)
-        throws(UsageError) -> Client
-    {
+    package func client(
+        _ connection: Grammar.Connection, andOnly others: [Endpoint]? = nil, waitsForRateLimit: Bool = false, onOutage: OutageHandler? = nil
+    ) throws(UsageError) -> Client {
         var options = connection.timeout.map { ClientOptions(timeout: $0) } ?? ClientOptions()
         try authenticate(&options, for: connection, onOutage: onOutage)
         options.learnsEndpoints = others == nil
+        options.waitsForRateLimit = waitsForRateLimit
+        options.onBlockingKey = { key in
+            let text = "waiting: \(LockOrder.explanation(ofBlockingKey: key))"
+            writeErrors((connection.output == .json ? JSONText.of([("message", text)]).text : text) + "\n")
+        }
         options.onWatchOutage = { error in
             let text = error.map { "the watch is not connected, and keeps trying: \($0)" } ?? "the watch is connected"
             writeErrors((connection.output == .json ? JSONText.of([(error == nil ? "message" : "error", text)]).text : text) + "\n")

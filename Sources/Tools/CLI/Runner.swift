@@ -99,7 +99,8 @@ package struct Runner: Sendable {
                 return await Lab(client: client, style: style).carryOut(order)
             }
         } catch {
-            return printed(error)
+            // Ctrl-C and a closed pipe are the normal end of such a request, even during its first call.
+            return request.isEndless && Task.isCancelled ? Printed() : printed(error)
         }
     }
 

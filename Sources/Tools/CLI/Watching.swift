@@ -48,15 +48,15 @@ extension Runner {
         if style != .json, order.keys.only == nil, order.keys.bounds.start.array.last == UInt8(ascii: "*") {
             writeErrors("watch takes a prefix, not a wildcard pattern: this * matches only a literal *\n")
         }
-        var from = order.from
+        var stream = client.changes(of: order.keys, from: order.from, withPrevious: order.wantsPrevious, only: order.only)
         if order.startsWithValues {
-            let (entries, revision) = try await client.entries(of: order.keys)
-            for entry in entries.sorted(by: { $0.modified < $1.modified }) where !Task.isCancelled {
+            let listing = try await client.listing(of: order.keys)
+            for entry in listing.entries.sorted(by: { $0.modified < $1.modified }) where !Task.isCancelled {
                 if let end = await report(KeyChange(key: entry.key, revision: entry.modified, now: entry), for: order) { return end }
             }
-            from = revision + 1
+            stream = client.changes(after: listing, withPrevious: order.wantsPrevious, only: order.only)
         }
-        var changes = client.changes(of: order.keys, from: from, withPrevious: order.wantsPrevious, only: order.only).makeAsyncIterator()
+        var changes = stream.makeAsyncIterator()
         while let change = try await changes.next() {
             if let end = await report(change, for: order) { return end }
         }

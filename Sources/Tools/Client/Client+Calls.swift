@@ -32,6 +32,10 @@ extension Client {
                 let token = etcdToken
                 let result = await attempt(endpoint, path, message, timeout: isSafe || session != nil ? min(left, patience) : left)
                 if try await renews(token, refusedWith: result.status, at: path) { break }
+                if await pausesForRateLimit(result.status, until: deadline) {
+                    unasked.insert(endpoint, at: 0)
+                    continue
+                }
                 let verdict = Verdict(
                     result.status, neverSent: result.neverSent, trailers: result.trailers,
                     isSafe: isSafe || session != nil, inDoubt: doubt != nil)
@@ -58,7 +62,8 @@ extension Client {
                 }
             }
             note(unasked: unasked, in: &attempts)
-            guard loop.now < deadline else { throw error(doubt.map { .outcomeUnknown($0) } ?? .noAnswer) }
+            replaceConnections(failingSince: began, wasRefused: othersAnswer)
+            guard loop.now < deadline, !isBarredByTLS(since: began) else { throw error(doubt.map { .outcomeUnknown($0) } ?? .noAnswer) }
             rounds += 1
             // The whole cluster may be slower than one attempt allows.
             if hasTimedOut { patience = patience + patience }

@@ -7,14 +7,21 @@ import Wire
 extension Client {
     /// Changes of these keys as they happen, in order, each once: from a revision of the past on, or from now on (0). It goes on with
     /// another member by itself when one is lost, and ends only when its task is cancelled or the client closed, or with an error: what it
-    /// asks for may be compacted (`ClientError.Kind.compacted`). `withPrevious`: each change tells what the key held before; `only`:
-    /// changes of one kind.
+    /// asks for may be compacted, or the store replaced (`ClientError.earliestRevision`). `withPrevious`: each change tells what the key
+    /// held before; `only`: changes of one kind.
     ///
     /// All changes of one revision are given behind one another. Members wait for a caller who takes them slowly.
     public nonisolated func changes(
         of keys: KeyRange, from revision: UInt64 = 0, withPrevious: Bool = false, only: KeyChange.Kind? = nil
     ) -> Changes {
         Changes(client: self, request: Wire.WatchRequest(keys, from: revision, wantsBefore: withPrevious, only: only))
+    }
+
+    /// The changes that follow a listing. They end with an error if the store is no longer the one that was listed.
+    package nonisolated func changes(after listing: KeyListing, withPrevious: Bool = false, only: KeyChange.Kind? = nil) -> Changes {
+        var changes = changes(of: listing.keys, from: listing.revision + 1, withPrevious: withPrevious, only: only)
+        changes.cluster = listing.cluster
+        return changes
     }
 
     private static let watchPath = MethodPath(Wire.Path.kvWatch)
@@ -26,7 +33,7 @@ extension Client {
         while !Task.isCancelled, !isClosed {
             if let failure = watch.failure { throw failure }
             guard let reader = watch.reader else {
-                await connect(watch)
+                try await connect(watch)
                 continue
             }
             let (messages, end) = await next(of: reader)
@@ -67,7 +74,7 @@ extension Client {
     }
 
     /// Asks the next member, or waits when all were asked in vain.
-    private func connect(_ watch: Watch) async {
+    private func connect(_ watch: Watch) async throws(ClientError) {
         reviewOutage(of: watch)
         var unasked = watch.unasked ?? inOrder
         let endpoint = await nextMember(of: &unasked, othersAnswer: false, until: loop.now + options.timeout)
@@ -75,6 +82,11 @@ extension Client {
             if var outage = watch.outage {
                 note(unasked: unasked, in: &outage.attempts)
                 watch.outage = outage
+                replaceConnections(failingSince: outage.since, wasRefused: true)
+                // A watch that has been served outlasts a faulty change of certificates.
+                if !watch.wasServed, isBarredByTLS(since: outage.since) {
+                    throw ClientError(.noAnswer, attempts: ordered(outage.attempts), elapsed: loop.now - outage.since)
+                }
             }
             watch.unasked = nil
             watch.rounds += 1
@@ -102,6 +114,7 @@ extension Client {
     private func hasAnswered(_ watch: Watch) {
         watch.reader?.patience = options.watchSilence
         watch.rounds = 0
+        watch.wasServed = true
         if watch.outage.take()?.isReported == true { options.onWatchOutage?(nil) }
         if let endpoint = watch.endpoint.take() {
             prefer(endpoint)
@@ -121,8 +134,9 @@ extension Client {
 public struct Changes: AsyncSequence, Sendable {
     fileprivate let client: Client
     fileprivate let request: Wire.WatchRequest
+    fileprivate var cluster: ClusterID = 0
 
-    public func makeAsyncIterator() -> Iterator { Iterator(client: client, watch: Watch(request, on: client.loop)) }
+    public func makeAsyncIterator() -> Iterator { Iterator(client: client, watch: Watch(request, in: cluster, on: client.loop)) }
 
     public struct Iterator: AsyncIteratorProtocol {
         fileprivate let client: Client
@@ -174,12 +188,16 @@ final class Watch: @unchecked Sendable {
     /// Members to be asked in this round, nil before the first one; and how many rounds were in vain.
     fileprivate var unasked: [Endpoint]?
     fileprivate var rounds = 0
+    fileprivate var wasServed = false
+    /// The cluster whose revisions `request` counts; 0 until a member reports it.
+    private var cluster: ClusterID
     /// Why nothing more comes.
     private(set) var failure: ClientError?
     private let loop: Loop
 
-    fileprivate init(_ request: Wire.WatchRequest, on loop: Loop) {
+    fileprivate init(_ request: Wire.WatchRequest, in cluster: ClusterID, on loop: Loop) {
         self.request = request
+        self.cluster = cluster
         self.loop = loop
     }
 
@@ -199,6 +217,12 @@ final class Watch: @unchecked Sendable {
     fileprivate func take(_ messages: [Wire.WatchMessage]) -> [KeyChange] {
         var whole: [KeyChange] = []
         for message in messages {
+            if cluster == 0 { cluster = message.cluster }
+            guard message.cluster == cluster || message.cluster == 0 else {
+                failure = ClientError(replaced: cluster, by: message.cluster)
+                close()
+                break
+            }
             if let earliest = message.compacted { failure = ClientError(compacted: request.from, earliest: earliest) }
             begun += message.changes
             let count = begun.firstIndex { $0.revision > message.revision } ?? begun.count

@@ -24,10 +24,12 @@ extension Client {
 
     /// Keeps a lease alive until it is lost, or the task is cancelled.
     @discardableResult
-    public func keepAlive(_ lease: Lease) async -> LeaseLoss {
+    public func keepAlive(_ lease: Lease) async -> LeaseLoss { await keepAlive(lease, requestedAt: loop.now) }
+
+    func keepAlive(_ lease: Lease, requestedAt: Instant) async -> LeaseLoss {
         var ttl = Interval.milliseconds(max(lease.ttlMs, 1))
         // When it ends unless somebody answers. It counts from before the request: a member has heard it later.
-        var end = loop.now + ttl
+        var end = requestedAt + ttl
         while !Task.isCancelled {
             let asked = loop.now
             guard asked < end else { return .outOfTouch }
@@ -36,7 +38,7 @@ extension Client {
                 guard now.ttlMs > 0 else { return .ended }
                 ttl = .milliseconds(now.ttlMs)
                 end = asked + ttl
-                await pause(Interval(nanoseconds: ttl.nanoseconds / 3))
+                await pause(asked + Interval(nanoseconds: ttl.nanoseconds / 3) - loop.now)
             } catch {
                 await pause(min(options.maxBackoff, end - loop.now))
             }
@@ -60,9 +62,11 @@ extension Client {
 
     /// Ends a lease now, with its keys. False when there is none (any more).
     @discardableResult
-    public func revoke(_ id: UInt64) async throws(ClientError) -> Bool {
+    public func revoke(_ id: UInt64) async throws(ClientError) -> Bool { try await revoke(id, within: options.timeout) }
+
+    func revoke(_ id: UInt64, within timeout: Interval) async throws(ClientError) -> Bool {
         do throws(ClientError) {
-            _ = try await call(Self.revokePath, codec.encodeRevoke(id), isSafe: true)
+            _ = try await call(Self.revokePath, codec.encodeRevoke(id), isSafe: true, timeout: timeout)
             return true
         } catch {
             guard case .rejected(let status) = error.kind, status.code == .notFound else { throw error }

@@ -2,6 +2,7 @@ import Base
 import EventLoop
 import GRPC
 import Keyspace
+import Synchronization
 import Wire
 
 /// A lock that is held, or an office: what `elect` wins is the same.
@@ -20,13 +21,17 @@ public enum LockLoss: Error, Sendable, Equatable {
     case outOfTouch
 }
 
-/// Another client held the lock for the whole wait.
-package struct LockTimeout: Error {}
+/// The lock was taken for the whole wait.
+package struct LockTimeout: Error {
+    /// A key without a lease in the queue; nil if other clients were ahead.
+    package let blockingKey: Bytes?
+}
 
 // Locks and elections as etcd's clients have them: each waiter has a key with a lease under the name, and the oldest key holds.
 extension Client {
     /// Waits until nobody holds `name` who came earlier, runs `body`, and gives the lock back. When the lock is lost `body` is cancelled,
-    /// and a `LockLoss` is thrown once it has ended. A holder that dies keeps the others waiting for `ttl`.
+    /// and a `LockLoss` is thrown once it has ended. A holder that dies keeps the others waiting for `ttl`. A waiter outlasts outages,
+    /// and queues again if it loses its place.
     ///
     /// `value`: what `followHolder` tells others of this holder.
     public func withLock<Value: Sendable>(
@@ -40,21 +45,66 @@ extension Client {
     package func withLock<Value: Sendable>(
         _ name: Bytes, value: Bytes, ttl: Interval, until deadline: Instant, _ body: @escaping @Sendable (HeldLock) async throws -> Value
     ) async throws -> Value {
+        var place = try await enqueue(name, value: value, ttl: ttl)
+        let hasEntered = Atomic(false)
+        while true {
+            do {
+                let result = try await whileKeeping(place) { lock in
+                    try await self.waitForTurn(lock, name, until: deadline)
+                    try Task.checkCancellation()
+                    hasEntered.store(true, ordering: .relaxed)
+                    return try await body(lock)
+                }
+                await giveBack(place.lease)
+                return result
+            } catch is LockLoss where !hasEntered.load(ordering: .relaxed) && loop.now < deadline {
+                let lost = place.lease
+                // A restarted cluster renews all leases, so the old key would delay the queue.
+                do { _ = try await outlastingOutages(until: deadline) { () throws(ClientError) in try await revoke(lost.id) } } catch {
+                    if Task.isCancelled { await giveBack(lost) }
+                    throw error
+                }
+                place = try await outlastingOutages(until: deadline) { () throws(ClientError) in
+                    try await enqueue(name, value: value, ttl: ttl)
+                }
+            } catch {
+                if error as? LockLoss != .outOfTouch { await giveBack(place.lease) }
+                throw error
+            }
+        }
+    }
+
+    private struct QueuePlace {
+        let lock: HeldLock
+        let lease: Lease
+        /// The lease's time to live counts from here.
+        let requestedAt: Instant
+    }
+
+    private func enqueue(_ name: Bytes, value: Bytes, ttl: Interval) async throws(ClientError) -> QueuePlace {
+        let requestedAt = loop.now
         let lease = try await grant(ttl: ttl)
         let key = Self.queue(name).appending(Bytes(utf8: String(lease.id, radix: 16)))
-        do {
+        do throws(ClientError) {
             guard case .written(let token) = try await set(key, .data(value), ifRevision: 0, lease: .granted(id: lease.id)) else {
                 throw unexpected
             }
-            let result = try await whileKeeping(HeldLock(key: key, token: token), lease) { lock in
-                try await self.waitForTurn(lock, name, until: deadline)
-                return try await body(lock)
-            }
-            await giveBack(lease)
-            return result
+            return QueuePlace(lock: HeldLock(key: key, token: token), lease: lease, requestedAt: requestedAt)
         } catch {
-            if error as? LockLoss != .outOfTouch { await giveBack(lease) }
+            await giveBack(lease)
             throw error
+        }
+    }
+
+    /// Repeats `request` while no member answers it.
+    private func outlastingOutages<Value>(
+        until deadline: Instant = .never, _ request: () async throws(ClientError) -> Value
+    ) async throws(ClientError) -> Value {
+        while true {
+            do { return try await request() } catch {
+                guard error.kind == .noAnswer || error.outcomeIsUnknown else { throw error }
+                guard !Task.isCancelled, !isClosed, loop.now < deadline else { throw error }
+            }
         }
     }
 
@@ -65,11 +115,14 @@ extension Client {
     }
 
     private func whileKeeping<Value: Sendable>(
-        _ lock: HeldLock, _ lease: Lease, _ body: @escaping @Sendable (HeldLock) async throws -> Value
+        _ place: QueuePlace, _ body: @escaping @Sendable (HeldLock) async throws -> Value
     ) async throws -> Value {
+        let lock = place.lock
+        // Not a child task: a cancelled body keeps the lock until it has ended.
+        let renewal = Task { await keepAlive(place.lease, requestedAt: place.requestedAt) }
         let steps = await withTaskGroup(of: Step<Value>.self) { group in
             group.addTask {
-                switch await self.keepAlive(lease) {
+                switch await renewal.value {
                 case .ended: .lost(.ended)
                 case .outOfTouch: .lost(.outOfTouch)
                 case .cancelled: .cancelled
@@ -77,7 +130,7 @@ extension Client {
             }
             group.addTask {
                 do throws(ClientError) {
-                    try await self.waitUntilGone(lock.key, since: lock.token)
+                    try await self.waitUntilGone(lock.key, created: lock.token)
                     return .lost(.ended)
                 } catch {
                     // Cancelled, or no member tells of changes: then the lease alone says whether the lock is held.
@@ -94,6 +147,7 @@ extension Client {
             var steps: [Step<Value>] = []
             for await step in group {
                 if case .cancelled = step { continue }
+                if case .done = step { renewal.cancel() }
                 steps.append(step)
                 group.cancelAll()
             }
@@ -106,15 +160,23 @@ extension Client {
     }
 
     private func waitForTurn(_ lock: HeldLock, _ name: Bytes, until deadline: Instant) async throws {
+        var hasWarned = false
         while true {
-            let (queue, revision) = try await entries(of: .prefix(Self.queue(name)), withValues: false)
+            let queue = try await outlastingOutages(until: deadline) { () throws(ClientError) in
+                try await entries(of: .prefix(Self.queue(name)), withValues: false).entries
+            }
             guard queue.contains(where: { $0.created == lock.token }) else { throw LockLoss.ended }
             let earlier = queue.filter { $0.created < lock.token }
             guard let next = earlier.max(by: { $0.created < $1.created }) else { return }
-            guard loop.now < deadline else { throw LockTimeout() }
+            let blockingKey = earlier.first { $0.lease == 0 }?.key
+            guard loop.now < deadline else { throw LockTimeout(blockingKey: blockingKey) }
+            if let blockingKey, !hasWarned {
+                hasWarned = true
+                options.onBlockingKey?(blockingKey)
+            }
             try await withThrowingTaskGroup { group in
                 // Each waits for the one before it alone: when a lock is free, one wakes up.
-                group.addTask { try await self.waitUntilGone(next.key, since: revision) }
+                group.addTask { try await self.waitUntilGone(next.key, created: next.created) }
                 if deadline != .never { group.addTask { try await Task.sleep(nanoseconds: (deadline - Loop.now).nanoseconds) } }
                 defer { group.cancelAll() }
                 try await group.next()
@@ -122,39 +184,47 @@ extension Client {
         }
     }
 
-    /// Returns when a key that was there at `revision` is gone.
-    private func waitUntilGone(_ key: Bytes, since revision: UInt64) async throws(ClientError) {
-        var revision = revision
+    /// Returns when the key that was created at this revision is gone.
+    private func waitUntilGone(_ key: Bytes, created: UInt64) async throws(ClientError) {
         while true {
+            let found = try await outlastingOutages { () throws(ClientError) in try await listing(of: .key(key), withValues: false) }
+            guard found.entries.first?.created == created else { return }
             do throws(ClientError) {
-                var deletions = changes(of: .key(key), from: revision + 1, only: .delete).makeAsyncIterator()
+                var deletions = changes(after: found, only: .delete).makeAsyncIterator()
                 if try await deletions.next() != nil { return }
                 throw ClientError(.cancelled(isCertain: true))
             } catch {
                 guard error.earliestRevision != nil else { throw error }
-                let found = try await entries(of: .key(key), withValues: false)
-                if found.entries.isEmpty { return }
-                revision = found.revision
             }
         }
     }
 
+    /// How long a cancelled caller waits for its lease to be revoked, however long its timeout is.
+    private static let cleanupTimeout = Interval.seconds(5)
+
     /// Also when its task is cancelled. What cannot be revoked ends by itself.
-    private func giveBack(_ lease: Lease) async { _ = await Task { try? await revoke(lease.id) }.value }
+    private func giveBack(_ lease: Lease) async {
+        if !Task.isCancelled, (try? await revoke(lease.id)) != nil { return }
+        guard Task.isCancelled else { return }
+        _ = await Task { try? await revoke(lease.id, within: min(options.timeout, Self.cleanupTimeout)) }.value
+    }
 
     /// Tells who holds a lock or an office, nil when nobody does, and each time that this changes; until `body` returns false, or the task
     /// is cancelled.
     public func followHolder(of name: Bytes, _ body: @Sendable (KeyEntry?) async -> Bool) async throws(ClientError) {
         var told: KeyEntry??
         while !Task.isCancelled {
-            let (queue, revision) = try await entries(of: .prefix(Self.queue(name)))
-            let holder = queue.min { $0.created < $1.created }
+            // Only the first listing fails in an outage.
+            let queue = try await outlastingOutages(until: told == nil ? loop.now : .never) { () throws(ClientError) in
+                try await listing(of: .prefix(Self.queue(name)))
+            }
+            let holder = queue.entries.min { $0.created < $1.created }
             if told != .some(holder) {
                 guard await body(holder) else { return }
                 told = .some(holder)
             }
             do throws(ClientError) {
-                var changes = changes(of: .prefix(Self.queue(name)), from: revision + 1).makeAsyncIterator()
+                var changes = changes(after: queue).makeAsyncIterator()
                 _ = try await changes.next()
             } catch {
                 guard error.earliestRevision != nil else { throw error }

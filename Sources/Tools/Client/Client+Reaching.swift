@@ -51,6 +51,29 @@ extension Client {
         return nil
     }
 
+    /// How long all members must fail a call before it gets new connections. Elections and slow links take less.
+    private static let connectionPatience = Interval.seconds(2)
+
+    /// Call this after a round in which no member served a call. Behind one name or a load balancer, only a new connection reaches
+    /// another member. `wasRefused`: a member answered that it cannot serve, so silence is not the only sign of a useless connection.
+    func replaceConnections(failingSince began: Instant, wasRefused: Bool) {
+        guard loop.now - began >= min(Self.connectionPatience, options.timeout) else { return }
+        for channel in channels.values { channel.leaveServer(ifSilentFor: wasRefused ? .zero : Self.connectionPatience) }
+    }
+
+    /// Whether TLS fails at every endpoint, which waiting does not cure. The other addresses of a name get `connectTimeout`.
+    func isBarredByTLS(since began: Instant) -> Bool {
+        loop.now - began >= options.connectTimeout && endpoints.allSatisfy { channels[$0]?.hasFailedInTLS == true }
+    }
+
+    /// Pauses if a call is over a rate limit, and has the time to try again. True: repeat the call.
+    func pausesForRateLimit(_ status: Status, until deadline: Instant) async -> Bool {
+        guard options.waitsForRateLimit, status.reason == .rateLimited else { return false }
+        guard !Task.isCancelled, loop.now + options.maxBackoff + options.maxBackoff < deadline else { return false }
+        await pause(options.maxBackoff)
+        return true
+    }
+
     /// In the order in which a person named the members.
     func ordered(_ attempts: [ClientError.Attempt]) -> [ClientError.Attempt] {
         endpoints.compactMap { endpoint in attempts.first { $0.endpoint == endpoint } }

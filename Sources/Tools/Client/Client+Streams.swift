@@ -78,15 +78,17 @@ extension Client {
         let deadline = began + (patience ?? options.timeout)
         var attempts: [ClientError.Attempt] = []
         var rounds = 0
+        var attemptLimit = options.readAttempt
         func error(_ kind: ClientError.Kind) -> ClientError {
             ClientError(kind, attempts: only == nil ? ordered(attempts) : attempts, elapsed: loop.now - began)
         }
         while true {
             var unasked = only.map { [$0] } ?? inOrder
             var othersAnswer = false
+            var hasTimedOut = false
             while let endpoint = await nextMember(of: &unasked, othersAnswer: othersAnswer, until: deadline) {
                 let left = max(.milliseconds(1), deadline - loop.now)
-                let patience = only == nil ? min(left, options.readAttempt) : left
+                let patience = only == nil ? min(left, attemptLimit) : left
                 let token = etcdToken
                 let call = channel(to: endpoint).stream(path, metadata: metadata)
                 call.send(request)
@@ -97,6 +99,10 @@ extension Client {
                     return
                 }
                 if !hasBegun, try await renews(token, refusedWith: end.status, at: path) { break }
+                if !hasBegun, await pausesForRateLimit(end.status, until: deadline) {
+                    unasked.insert(endpoint, at: 0)
+                    continue
+                }
                 let verdict = Verdict(end.status, neverSent: end.neverSent, trailers: end.trailers, isSafe: true)
                 if verdict == .answered {
                     if only == nil { prefer(endpoint) }
@@ -106,12 +112,15 @@ extension Client {
                 attempts.note(endpoint, ClientError.text(end.status))
                 // What was handed on cannot be taken back.
                 if verdict == .rejected || hasBegun { throw error(.rejected(end.status)) }
-                if loop.now >= deadline { throw error(.noAnswer) }
+                if loop.now >= deadline { break }
                 if !end.neverSent, end.status.code != .deadlineExceeded { othersAnswer = true }
+                if end.status.code == .deadlineExceeded { hasTimedOut = true }
             }
             note(unasked: unasked, in: &attempts)
-            guard loop.now < deadline else { throw error(.noAnswer) }
+            if only == nil { replaceConnections(failingSince: began, wasRefused: othersAnswer) }
+            guard loop.now < deadline, !isBarredByTLS(since: began) else { throw error(.noAnswer) }
             rounds += 1
+            if hasTimedOut { attemptLimit = attemptLimit + attemptLimit }
             await pause(min(backoff(after: rounds), deadline - loop.now))
             if Task.isCancelled { throw error(.cancelled(isCertain: true)) }
         }

@@ -19,7 +19,7 @@ public actor Client {
     /// Where to ask, in this order; never empty. Members that a status told us of come after those given.
     private(set) var endpoints: [Endpoint]
     package nonisolated let givenEndpoints: [Endpoint]
-    private var channels: [Endpoint: Channel] = [:]
+    private(set) var channels: [Endpoint: Channel] = [:]
     let codec = Wire.Codec()
     /// The endpoint that last answered: where the next call begins.
     var preferred = 0

@@ -45,7 +45,10 @@ public struct ClientError: Error, Sendable, CustomStringConvertible {
     /// How long it was tried.
     public var elapsed: Interval
     /// Set when a watch is rejected because its revision has been compacted. Changes after this revision are still available.
+    /// It is 0 if `isAnotherStore`.
     public private(set) var earliestRevision: UInt64?
+    /// A watch has ended because the store was wiped, restored or rebuilt. As after a compaction, read the keys again.
+    public private(set) var isAnotherStore = false
 
     public init(_ kind: Kind, isWrite: Bool = false, attempts: [Attempt] = [], elapsed: Interval = .zero) {
         self.kind = kind
@@ -57,6 +60,13 @@ public struct ClientError: Error, Sendable, CustomStringConvertible {
     init(compacted revision: UInt64, earliest: UInt64) {
         self.init(.rejected(Status(.outOfRange, "revision \(revision) is compacted: read the keys again, then watch from \(earliest + 1)")))
         earliestRevision = earliest
+    }
+
+    init(replaced old: ClusterID, by new: ClusterID) {
+        let message = "the store was wiped, restored or rebuilt (cluster \(old) is now \(new)): read the keys again, then start a new watch"
+        self.init(.rejected(Status(.outOfRange, message)))
+        earliestRevision = 0
+        isAnotherStore = true
     }
 
     /// Whether a write may have been applied all the same.

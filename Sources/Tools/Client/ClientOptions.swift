@@ -34,6 +34,10 @@ public struct ClientOptions: Sendable {
     public var watchSilence = Interval.seconds(30)
     /// Called with the reasons once no member has served a watch for `timeout`, and with nil when one does again.
     package var onWatchOutage: (@Sendable (ClientError?) -> Void)?
+    /// Called with a key that has no lease, once for each wait for a lock that such a key blocks.
+    package var onBlockingKey: (@Sendable (Bytes) -> Void)?
+    /// A call over a rate limit is repeated until `timeout`, instead of being rejected at once.
+    package var waitsForRateLimit = false
     /// For members with TLS: whom to believe, and who we are.
     public var credentials: CredentialStore?
     /// Names the user, before a certificate does: `Client.signIn` gives one.

@@ -1,9 +1,16 @@
 import Base
 import EventLoop
+import Glibc
+import Synchronization
 
 /// Ctrl-C and its like, as calls: these signals end nothing by themselves from `init` to `end`.
 package struct Interrupts {
     private let thread = LoopThread(name: "signals")
+
+    private static let received = Atomic(0)
+
+    /// How many signals other than SIGCHLD this process has handled.
+    package static var count: Int { received.load(ordering: .relaxed) }
 
     /// `handler` is called on a thread of its own.
     package init(_ signals: [Int32], _ handler: @escaping @Sendable (Int32) -> Void) {
@@ -12,7 +19,12 @@ package struct Interrupts {
         let isWatching = BlockingBox<Bool>()
         loop.perform {
             // The loop holds them until its thread stops.
-            for signal in signals { _ = SignalWatcher(loop, signal: signal) { handler(signal) } }
+            for signal in signals {
+                _ = SignalWatcher(loop, signal: signal) {
+                    if signal != SIGCHLD { Self.received.add(1, ordering: .relaxed) }
+                    handler(signal)
+                }
+            }
             isWatching.put(true)
         }
         _ = isWatching.take()

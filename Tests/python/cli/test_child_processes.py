@@ -1,8 +1,20 @@
 """A command under `swiftwater lock` runs as it would from the shell (docs/internals/decisions/build.md)."""
 
+import os
+import signal
+import subprocess
+from pathlib import Path
+
 import pytest
+from expect import eventually
 
 pytestmark = [pytest.mark.suite(quick=True), pytest.mark.cluster(members=1)]
+# After SIGTERM, it starts a cleanup command that lasts until the file `go` exists. It also ends with the test's directory.
+WORKER = """
+trap 'sh -c "touch $1.told; while [ ! -e go -a -e worker ]; do sleep 0.05; done; touch $1.cleaned"; exit' TERM
+echo $$ >$1.new && mv $1.new $1.pid
+while [ -e worker ]; do sleep 0.05; done
+"""
 
 
 def test_the_command_inherits_open_descriptors(shared, tmp_path):
@@ -21,3 +33,91 @@ def test_the_command_is_found_through_a_relative_path_entry(shared, tmp_path):
 def test_a_killed_command_releases_the_lock(shared):
     shared.cli("lock", "job", "--", "sh", "-c", "kill -9 $$", status=128 + 9)
     assert "job" not in shared.cli("keys")
+
+
+@pytest.fixture
+def lock(shared, rig):
+    """Starts a script under a lock, and waits for the workers that it starts with `sh worker NAME`."""
+    (rig.directory / "worker").write_text(WORKER)
+
+    def start(script, *workers, prefix=(), ttl="10m"):
+        holder = rig.spawn("lock", *prefix, shared.binaries / "swiftwater", "--endpoints", shared[0].endpoint, "lock", "--ttl", ttl,
+                           rig.directory.name, "--", "sh", "-c", script, stdin=subprocess.PIPE, start_new_session=True)
+        wait_for_files(rig, "pid", workers)
+        return holder
+    return start
+
+
+def wait_for_files(rig, suffix, workers):
+    eventually(lambda: all((rig.directory / f"{name}.{suffix}").exists() for name in workers), f"{workers} each have a .{suffix}")
+
+
+def state(rig, worker):
+    return Path(f"/proc/{(rig.directory / f'{worker}.pid').read_text().strip()}/stat").read_text().split()[2]
+
+
+def finish_cleanup(rig, holder, workers):
+    """Returns the holder's exit code."""
+    wait_for_files(rig, "told", workers)
+    holder.assert_running()
+    (rig.directory / "go").touch()
+    code = holder.wait_for_exit()
+    assert all((rig.directory / f"{name}.cleaned").exists() for name in workers)
+    return code
+
+
+def test_a_signal_reaches_every_descendant_and_the_lock_is_renewed_until_all_have_ended(shared, rig, lock):
+    workers = ["orphan", "daemon", "child"]
+    holder = lock("(sh worker orphan &); (setsid sh worker daemon &); sh worker child; true", *workers, ttl="5s")
+    assert os.getpgid(int((rig.directory / "child.pid").read_text())) == holder.pid
+    holder.child.terminate()
+    wait_for_files(rig, "told", workers)
+    shared.cli("set", "timer", "", "--ttl", "6s")
+    eventually(lambda: "timer" not in shared.cli("keys"), "an unrenewed lease has expired")
+    assert rig.directory.name in shared.cli("keys")
+    assert finish_cleanup(rig, holder, workers) == 128 + signal.SIGTERM
+    assert rig.directory.name not in shared.cli("keys")
+
+
+def test_a_loss_reaches_every_descendant(shared, rig, lock):
+    holder = lock("sh worker child; true", "child")
+    shared.cli("del", "--prefix", rig.directory.name)
+    assert finish_cleanup(rig, holder, ["child"]) == 2 and "its key was deleted" in holder.log()
+
+
+def test_no_process_escapes_by_starting_during_the_signal(rig, lock):
+    holder = lock("for i in 1 2 3; do (for _ in $(seq 100); do sleep 100 & touch $i.pid; done; wait) & done; wait", "1", "2", "3")
+    try:
+        assert holder.stop() == 128 + signal.SIGTERM
+    finally:
+        # This also removes any survivor.
+        with pytest.raises(ProcessLookupError):
+            os.killpg(holder.pid, signal.SIGKILL)
+
+
+@pytest.mark.parametrize("trap", ["", "trap 'exit 0' INT;"], ids=["killed", "exits"])
+def test_ctrl_c_that_ends_the_script_first_still_ends_its_worker(rig, lock, trap):
+    # A shell's background commands ignore SIGINT.
+    holder = lock(f"{trap} echo $$ >script.pid; sh worker child & wait", "child")
+    holder.pause()
+    os.killpg(holder.pid, signal.SIGINT)
+    eventually(lambda: state(rig, "script") == "Z", "the script ends")
+    holder.resume()
+    assert finish_cleanup(rig, holder, ["child"]) == (0 if trap else 128 + signal.SIGINT)
+
+
+def test_after_a_normal_exit_nobody_is_signalled_or_awaited(shared, rig, lock):
+    holder = lock("sh worker daemon & read _; exit 7", "daemon")
+    holder.child.stdin.close()
+    assert holder.wait_for_exit() == 7 and rig.directory.name not in shared.cli("keys")
+    assert state(rig, "daemon") in "RSD" and not (rig.directory / "daemon.told").exists()
+
+
+def test_orphans_are_reaped_and_the_callers_own_children_are_spared(rig, lock):
+    caller = ["sh", "-c", 'sh worker earlier & exec "$@"', "sh"]
+    holder = lock("(sh worker orphan &); read _", "earlier", "orphan", prefix=caller)
+    orphan = int((rig.directory / "orphan.pid").read_text())
+    os.kill(orphan, signal.SIGKILL)
+    eventually(lambda: not Path(f"/proc/{orphan}").exists(), "the orphan is reaped")
+    assert holder.stop() == 128 + signal.SIGTERM
+    assert state(rig, "earlier") in "RSD" and not (rig.directory / "earlier.told").exists()

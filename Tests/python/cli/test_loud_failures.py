@@ -1,10 +1,13 @@
 """The command line says when it cannot do its job."""
 
 import os
+import signal
+import socket
 import subprocess
 
 import pytest
 from expect import eventually
+from rig import PATIENCE
 
 pytestmark = pytest.mark.cluster(members=1)
 
@@ -24,6 +27,18 @@ def test_output_that_cannot_be_written_is_an_error_but_a_closed_pipe_is_quiet(sh
     os.close(reader)
     with open(writer) as pipe:
         assert shared.run("bash", "-c", command, capture_output=False, stdout=pipe, stderr=subprocess.PIPE).stderr == ""
+
+
+@pytest.mark.parametrize("line", ["watch", "watch --initial", "elect pipe", "elect pipe me", "lock pipe"])
+@pytest.mark.parametrize("end", [lambda it: it.send_signal(signal.SIGINT), lambda it: it.stdout.close()], ids=["signal", "pipe"])
+def test_an_endless_command_ends_quietly_during_its_first_call(rig, line, end):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        silent.settimeout(PATIENCE)
+        process = rig.spawn("endless", rig.binaries / "swiftwater", "--endpoints", f"127.0.0.1:{silent.getsockname()[1]}",
+                            "--timeout", "3600s", *line.split(), stdout=subprocess.PIPE)
+        with silent.accept()[0]:
+            end(process.child)
+            assert (process.wait_for_exit(), process.log()) == (0, "")
 
 
 def test_a_watch_reports_each_outage_once_and_goes_on(cluster):

@@ -104,9 +104,10 @@ def shell(own, command):
 
 
 def comparable(output):
-    """Ignores revisions, and the layout of JSON."""
+    """Ignores revisions, cluster IDs, and the layout of JSON."""
     with contextlib.suppress(ValueError):
         output = json.dumps(json.loads(output), sort_keys=True)
+    output = re.sub(r'(?<="cluster_id":")\d+', "0", output)
     return re.sub(r'^\d+(?= set | del )|(?:(?<=^id: )|(?<="created":)|(?<="revision":))\d+', "0", without_revisions(output), flags=re.M)
 
 

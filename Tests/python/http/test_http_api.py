@@ -104,7 +104,8 @@ def test_ranges(member):
     first = member.v1("kv/transact", {"operations": [{"set": {"key": key, "value": {"data": "v"}}} for key in names]}).json()["revision"]
     last = member.v1("kv/set", {"key": names[1], "value": {"list": ["w"]}}).json()["revision"]
     page = member.v1("kv/range", {"prefix": prefix, "limit": 2}).json()
-    equal(page, {"entries": [
+    identity = {"cluster_id": member.get("/v1/cluster/status").json()["cluster_id"]}
+    equal(page, identity | {"entries": [
         {"key": names[0], "value": {"data": "v"}, "revision": first, "created": first, "version": 1},
         {"key": names[1], "value": {"list": ["w"]}, "revision": last, "created": first, "version": 2}], "more": True, "revision": last})
     rest = member.v1("kv/range", {"prefix": prefix, "start_after": names[1], "limit": 3, "keys_only": True}).json()
@@ -112,7 +113,8 @@ def test_ranges(member):
           ({"key": names[2], "revision": first, "created": first, "version": 1}, 3, False))
     span = {"start": names[1], "end": names[3]}
     for asked, count in (({"prefix": prefix}, 5), ({"span": span}, 2), ({"prefix": prefix, "at_revision": first - 1}, 0)):
-        equal(member.v1("kv/range", {**asked, "count_only": True}).json(), {"count": count, "revision": asked.get("at_revision", last)})
+        equal(member.v1("kv/range", {**asked, "count_only": True}).json(),
+              identity | {"count": count, "revision": asked.get("at_revision", last)})
     refused(member.v1("kv/range", {"at_revision": 2**60}), 409, "OUT_OF_RANGE")
     equal(member.v1("kv/range", {"prefix": prefix, "count_only": True, "limit": 2}).json()["count"], 2)
     refused(member.v1("kv/range", {"prefix": prefix, "span": span}), 400, "INVALID_ARGUMENT")

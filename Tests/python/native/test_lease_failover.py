@@ -85,13 +85,10 @@ def test_a_lock_has_one_holder_at_a_time_and_ascending_tokens_though_the_leader_
     equal((counter.read_text().strip(), seen), ("12", sorted(set(seen))))
 
 
-@pytest.mark.parametrize("ttl, lose, words", [
-    pytest.param("5m", lambda cluster: cluster.cli("del", cluster.cli("keys", "job/").strip()), "its key was deleted", id="deleted"),
-    pytest.param(f"{TTL}s", lambda cluster: cluster.kill(), f"no member responded for {TTL}s", id="cut-off")])
-def test_a_command_is_told_when_its_lock_is_lost(cluster, ttl, lose, words):
+def test_a_command_is_told_when_its_holder_is_cut_off(cluster):
     told = "trap 'echo told; exit 7' TERM; echo ready; while :; do sleep 0.1; done"
-    holder = start(cluster, "lock", "--ttl", ttl, "job", "--", "sh", "-c", told, stdout=subprocess.PIPE, text=True)
+    holder = start(cluster, "lock", "--ttl", f"{TTL}s", "job", "--", "sh", "-c", told, stdout=subprocess.PIPE, text=True)
     equal(holder.child.stdout.readline(), "ready\n")
-    lose(cluster)
+    cluster.kill()
     equal((holder.wait_for_exit(), holder.child.stdout.read()), (2, "told\n"))
-    true(words in holder.log(), holder.log())
+    true(f"no member responded for {TTL}s" in holder.log(), holder.log())

@@ -11,6 +11,8 @@ from swiftwater.v1 import kv_pb2, kv_pb2_grpc
 from tls import SecureCluster
 
 pytestmark = pytest.mark.suite(seconds=15, io_threads=2)
+# Too short to wait for a rate limit.
+IMPATIENT = ["--timeout", "800ms"]
 
 
 @pytest.fixture
@@ -89,7 +91,13 @@ def test_a_certificate_is_a_client_too():
     with SecureCluster(1) as cluster:
         cluster.cli("set", "a", "1")
         cluster.cli("user", "limit", "ann", "--requests", "1")
-        assert "is limited to" in cluster.try_cli(input="get a\n" * 100, status=2).stderr
+        assert "is limited to" in cluster.try_cli(*IMPATIENT, input="get a\n" * 100, status=2).stderr
+
+
+def test_the_command_line_waits_for_its_rate(cluster):
+    cluster.cli("quota", "set", "jobs/", "--requests", "2")
+    output = cluster.cli("--timeout", "60s", input="append jobs/1 x\nkeys jobs/\n" * 4)
+    assert output.count("jobs/1") == 4 and cluster.json("--timeout", "60s", "get", "jobs/1")["value"] == "xxxx"
 
 
 def test_a_prefix_has_its_rate_in_every_api_and_after_a_restart(cluster):
@@ -100,7 +108,7 @@ def test_a_prefix_has_its_rate_in_every_api_and_after_a_restart(cluster):
     assert "jobs/" in refusals(store.kv.Put, rpc.PutRequest(key=b"jobs/1"))[0]
     equal(refusals(store.kv.Put, rpc.PutRequest(key=b"other")), [])
     for script in "get jobs/1", "keys jobs/", "du jobs/", "set jobs/1 x":
-        assert "jobs/" in cluster.try_cli(input=f"{script}\n" * 50, status=2).stderr
+        assert "jobs/" in cluster.try_cli(*IMPATIENT, input=f"{script}\n" * 50, status=2).stderr
     for path, body in ("v1/kv/get", {"key": "jobs/1"}), ("v3/kv/range", {"key": "am9icy8x"}):
         answers = [httpx.post(f"http://{cluster[0].endpoint}/{path}", json=body, timeout=60) for _ in range(20)]
         assert any(answer.status_code == 429 and "retry-after" in answer.headers for answer in answers), path

@@ -209,6 +209,17 @@ extension Channel {
         current.close(.closed("another server answers at \(authority)"))
     }
 
+    /// Gives new calls a new connection, if the server has sent nothing for `silence`. Calls in flight go on. The next attempt resolves
+    /// the name again, and tries this address last.
+    public func leaveServer(ifSilentFor silence: Interval) {
+        guard state == .ready, let session, loop.now - readyAt >= Self.shortLife else { return }
+        guard loop.now - session.lastReceivedAt >= silence else { return }
+        silentAddress = peerAddress
+        session.depart()
+        // The server has not failed, so there is no failure to report.
+        unavailable = Status(.unavailable)
+    }
+
     private func connected(_ result: Result<TCPConnection, NetworkError>) {
         attempt = nil
         switch result {
@@ -245,6 +256,7 @@ extension Channel {
         guard current?.session === session, state == .connecting else { return }
         readyAt = loop.now
         silentAddress = nil
+        hasFailedInTLS = false
         state = .ready
         report(.opened)
         while state == .ready, let call = queue.popFirst() {

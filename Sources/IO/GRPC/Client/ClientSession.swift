@@ -27,6 +27,7 @@ final class ClientSession: HTTP2Session {
     private var lifeSign: TimeoutNode!
     private var bytesAtLastSign: UInt64 = 0
     private var isPinged = false
+    private(set) var lastReceivedAt = Instant.zero
 
     /// Stream numbers are 31 bits and never come again (RFC 9113, 5.1.1): a connection is replaced before.
     private static let lastStreamNumber: Int32 = 0x7fff_0000
@@ -78,6 +79,11 @@ final class ClientSession: HTTP2Session {
             closeCall(Unmanaged.passUnretained(call).toOpaque())
         }
         super.end()
+    }
+
+    override func receive(_ bytes: UnsafeRawBufferPointer) -> Bool {
+        lastReceivedAt = core.loop.now
+        return super.receive(bytes)
     }
 
     // MARK: Calls
@@ -206,6 +212,8 @@ extension ClientSession: TimeoutTarget {
         guard session != nil, failure == nil else { return }
         if !hasSettings {
             fail("\(peer) did not answer as an HTTP/2 server within \(options.connectTimeout.milliseconds) ms")
+        } else if isDeparting, openCalls == 0 {
+            fail("the connection to \(peer) was replaced")
         } else if bytesReceived != bytesAtLastSign || (openCalls == 0 && !options.keepaliveWithoutCalls) {
             bytesAtLastSign = bytesReceived
             isPinged = false

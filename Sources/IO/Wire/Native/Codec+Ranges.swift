@@ -114,7 +114,8 @@ extension Wire.Codec {
             var entries: [KeyEntry] = []
             entries.reserveCapacity(response.n_entries)
             for place in 0..<response.n_entries { entries.append(try response.entries[place]!.pointee.entry) }
-            return Wire.RangePage(entries: entries, revision: response.revision, count: response.count, cluster: ClusterID(response.cluster_id))
+            return Wire.RangePage(
+                entries: entries, revision: response.revision, count: response.count, cluster: ClusterID(response.cluster_id))
         }
     }
 }

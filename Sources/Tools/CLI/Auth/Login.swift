@@ -107,7 +107,7 @@ extension Program {
         throws(UsageError) -> Printed?
     {
         (connection.user, connection.password) = (name, password)
-        let client = try client(connection)
+        let client = try client(connection, waitsForRateLimit: true)
         defer { blocking { await client.close() } }
         switch client.token(for: EtcdLogin(user: name, password: password)) {
         case .success(let token): connection.token = token

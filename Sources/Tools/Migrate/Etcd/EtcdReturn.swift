@@ -215,7 +215,8 @@ extension EtcdReturn {
                 }
             } catch {
                 if let failure { throw failure }
-                guard error.earliestRevision != nil else { throw Failure("the store: \(error)", code: .noAnswer) }
+                // A comparison with a wiped store would delete etcd's keys.
+                guard error.earliestRevision != nil, !error.isAnotherStore else { throw Failure("the store: \(error)", code: .noAnswer) }
                 mustCompare = true
             }
             if mustCompare { try await compare() }

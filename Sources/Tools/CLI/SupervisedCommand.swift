@@ -1,0 +1,64 @@
+import Base
+import Console
+import Dispatch
+import Glibc
+import Synchronization
+
+/// The command of `lock` or `elect`. Unless it exits by itself, all its descendants end with it.
+final class SupervisedCommand: Sendable {
+    private let descendants = Descendants()
+    private let earlierInterrupts = Interrupts.count
+    private let isCancelled = Atomic(false)
+    private let ending = Mutex<ChildProcess.Ending?>(nil)
+    /// Signalled when the task is cancelled, or a child has ended.
+    private let news = DispatchSemaphore(value: 0)
+
+    /// How long this process may take to notice a signal that it got together with the command.
+    private static let signalDelay = DispatchTimeInterval.milliseconds(200)
+
+    /// Call it once. If the task is cancelled, it returns when every descendant has ended.
+    func run(_ words: [Bytes], environment: [Bytes]) async throws(Failure) -> ChildProcess.Ending {
+        Descendants.adoptOrphans(true)
+        defer { Descendants.adoptOrphans(false) }
+        let childSignals = Interrupts([SIGCHLD]) { [news] _ in news.signal() }
+        defer { childSignals.end() }
+        let child = try ChildProcess(inForeground: words, environment: environment) { [self] result in
+            ending.withLock { $0 = result }
+            news.signal()
+        }
+        return await withTaskCancellationHandler {
+            await withCheckedContinuation { continuation in
+                DispatchQueue(label: "supervisor").async { continuation.resume(returning: self.supervise(child)) }
+            }
+        } onCancel: {
+            isCancelled.store(true, ordering: .relaxed)
+            news.signal()
+        }
+    }
+
+    private func supervise(_ child: ChildProcess) -> ChildProcess.Ending {
+        var hasTerminated = false
+        while true {
+            let result = ending.withLock { $0 }
+            let hasDescendants = descendants.reapOrphans(except: result == nil ? child.id : nil)
+            if let result, !hasDescendants { return result }
+            if !hasTerminated, result != nil || isCancelled.load(ordering: .relaxed) {
+                if let result, isNormalExit(result) { return result }
+                if !descendants.terminate().contains(child.id) { child.signal(SIGTERM) }
+                hasTerminated = true
+            } else {
+                news.wait()
+            }
+        }
+    }
+
+    /// Ctrl-C reaches the whole process group, so the command may exit before this process has handled its own signal.
+    private func isNormalExit(_ result: ChildProcess.Ending) -> Bool {
+        guard case .exited = result else { return false }
+        let deadline = DispatchTime.now() + Self.signalDelay
+        while Interrupts.count == earlierInterrupts {
+            if news.wait(timeout: deadline) == .timedOut { return true }
+        }
+        return false
+    }
+}

@@ -1,0 +1,151 @@
+"""The driver of the command line: each command is one run of $SWIFTWATER_PROGRAM. client_drivers.py has the protocol."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import threading
+
+SETTINGS = json.loads(sys.argv[1])
+# The command under a lock. It ends with its input, and reports SIGTERM.
+JOB = """
+trap 'echo "{\\"event\\": \\"terminated\\"}"; exit' TERM
+echo "{\\"event\\": \\"held\\", \\"token\\": $SWIFTWATER_LOCK_TOKEN, \\"key\\": \\"$SWIFTWATER_LOCK_KEY\\"}"
+read -r _
+exit 0
+"""
+output = threading.Lock()
+
+
+def say(command, **fields):
+    with output:
+        print(json.dumps(dict(fields, id=command["id"])), flush=True)
+
+
+def connection_options():
+    words = ["--output", "json", "--endpoints", ",".join(SETTINGS["endpoints"]), "--timeout", f"{SETTINGS['timeout']}s"]
+    for name in "ca", "cert", "key", "user", "password":
+        words += [f"--{name}", SETTINGS[name]] if name in SETTINGS else []
+    return words
+
+
+def arguments(command):
+    match command["op"]:
+        case "get":
+            return ["get", command["key"]]
+        case "set" | "append" as op:
+            return [op, command["key"], "-"]
+        case "watch":
+            return ["watch", command["prefix"], "--from", str(command["from"])]
+        case "observe":
+            return ["elect", command["name"]]
+        case "lock":
+            options = [f"--{name}={command[name]}s" for name in ("ttl", "wait") if name in command]
+            verb, values = ("elect", [command["value"]]) if "value" in command else ("lock", [])
+            return [verb, *options, command["name"], *values, "--", "sh", "-c", JOB]
+
+
+class Run:
+    def __init__(self, command):
+        self.command, self.result, self.errors, self.is_cancelled, self.was_held = command, None, [], False, False
+        self.process = subprocess.Popen([os.environ["SWIFTWATER_PROGRAM"], *connection_options(), *arguments(command)], text=True,
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        self.thread = threading.Thread(target=self.follow, daemon=True)
+        self.thread.start()
+
+    def follow(self):
+        errors = threading.Thread(target=self.log_errors, daemon=True)
+        errors.start()
+        if self.command["op"] in ("set", "append"):
+            self.send_value()
+        for line in self.process.stdout:
+            self.report(json.loads(line))
+        errors.join()
+        if kind := self.error_kind(self.process.wait()):
+            say(self.command, error=kind, message="".join(self.errors))
+        else:
+            say(self.command, result=self.result)
+
+    def send_value(self):
+        try:
+            with self.process.stdin as pipe:
+                pipe.write(self.command["value"])
+        except BrokenPipeError:
+            # The exit code says why the program did not read it.
+            pass
+
+    def log_errors(self):
+        for line in self.process.stderr:
+            self.errors.append(line)
+            print(line, end="", file=sys.stderr, flush=True)
+
+    def report(self, line):
+        match self.command["op"]:
+            case "get":
+                self.result = line["value"]
+            case "watch":
+                say(self.command, event="change", key=line["key"], value=line["value"], revision=line["revision"])
+            case "observe":
+                say(self.command, event="leader", value=line and line["value"])
+            case "lock" if line["event"] == "held":
+                self.was_held = True
+                say(self.command, **line)
+            case "lock" if not self.is_cancelled:
+                say(self.command, event="lost")
+
+    def error_kind(self, code):
+        if code == 0 or code == 1 and self.command["op"] == "get":
+            return None
+        if self.is_cancelled:
+            return "Cancelled"
+        error = json.loads(self.errors[-1]) if self.errors else {}
+        match code:
+            case 2 if error.get("code") == "OUT_OF_RANGE":
+                return "Compacted"
+            case 2:
+                return "LockLost" if self.was_held else "Refused"
+            case 3:
+                return "OutcomeUnknown" if error["outcome_unknown"] else "Unavailable"
+            case 64:
+                return "Refused"
+            case 69:
+                return "LockTimeout"
+        return "Error"
+
+    def interrupt(self, number):
+        self.is_cancelled = True
+        self.process.send_signal(number)
+
+
+def close(command, runs):
+    for run in runs:
+        run.interrupt(signal.SIGTERM)
+    for run in runs:
+        run.thread.join()
+    say(command, result=None)
+
+
+def main():
+    # A shell without job control starts background programs with SIGINT ignored, and they would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    runs = {}
+    for command in map(json.loads, sys.stdin):
+        match command["op"]:
+            case "release":
+                runs[command["target"]].process.stdin.close()
+                say(command, result=None)
+            case "cancel":
+                runs[command["target"]].interrupt(signal.SIGINT)
+                say(command, result=None)
+            case "close":
+                threading.Thread(target=close, args=[command, list(runs.values())], daemon=True).start()
+            case _:
+                runs[command["id"]] = Run(command)
+    for run in runs.values():
+        run.process.kill()
+    os._exit(0)
+
+
+if __name__ == "__main__":
+    main()
