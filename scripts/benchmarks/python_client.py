@@ -24,5 +24,5 @@ def run(rig: Rig, options: Namespace) -> object:
         # This process has other stubs under the package's name.
         command = ["env", f"PYTHONPATH={ROOT}/swiftwater-python/src", sys.executable, Path(__file__).parent / "rig/python_load.py"]
         rows = json.loads(rig.spawn("python", [*command, cluster.leader().address, options.rounds]).result(3600))
-    print_table(["Call", "Threads", "Stubs, req/s", "Package, req/s", "Share"], ([*row, f"{row[3] / row[2]:.0%}"] for row in rows))
+    print_table(["Call", "Threads or tasks", "Stubs, req/s", "Package, req/s", "Share"], ([*row, f"{row[3] / row[2]:.0%}"] for row in rows))
     return rows

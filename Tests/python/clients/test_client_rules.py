@@ -277,7 +277,7 @@ def test_a_cancelled_wait_leaves_nothing_even_if_its_write_is_unanswered(me, clu
             wait_for_queue(db, me.name, 1)
     client.hold(me.name, ttl=600).cancel()
     wait_for_queue(db, me.name, 0)
-    eventually(lambda: cluster.json("lease", "list") == [], "no lease is left")
+    eventually(lambda: not cluster.json("lease", "list")["leases"], "no lease is left")
 
 
 @scenario(rule=6)

@@ -1,7 +1,8 @@
 """The Python package on a healthy cluster."""
 
+import gc
+import inspect
 import itertools
-import os
 import subprocess
 import threading
 import tomllib
@@ -11,6 +12,7 @@ import pytest
 import python_package
 from expect import eventually
 from rig import PATIENCE
+from tls import SecureCluster
 
 pytestmark = pytest.mark.suite(basic=True)
 sw = python_package.load()
@@ -72,10 +74,72 @@ def test_more_threads_than_a_session_remembers_share_a_client(db):
         assert sorted(pool.map(lambda _: db.append("count", "x"), range(900))) == list(range(1, 901))
 
 
-def test_a_client_that_was_used_before_a_fork_refuses_to_write(db, monkeypatch):
-    monkeypatch.setattr(os, "getpid", lambda: 1)
-    with pytest.raises(sw.Error, match="fork"):
-        db.set("a", "x")
+def test_both_clients_have_the_same_calls():
+    for name in sw.aio.__all__:
+        blocking, asynchronous = ({each for each in dir(getattr(module, name)) if each[0] != "_"} for module in (sw, sw.aio))
+        assert blocking == asynchronous, name
+    assert inspect.signature(sw.Client) == inspect.signature(sw.aio.Client)
+
+
+def test_a_client_without_endpoints_reads_the_variables_of_the_command_line(monkeypatch):
+    with SecureCluster(members=1) as secure:
+        for name, value in zip(["ENDPOINTS", "CA", "CERT", "KEY"], [secure[0].endpoint, *secure.cli_flags[1::2]], strict=True):
+            monkeypatch.setenv(f"SWIFTWATER_{name}", value)
+        with sw.Client() as client:
+            assert client.set("k", "v")
+        with pytest.raises(sw.Unavailable):
+            sw.Client(secure[0].endpoint, timeout=0.5).get("k")
+
+
+def test_a_counter_keeps_its_lease(db):
+    assert db.set_if_absent("hits", "0", ttl=600)
+    assert (db.increment("hits", 5), db.increment("hits", -7), db.increment("new")) == (5, -2, 1)
+    assert db.entry("hits").lease and not db.entry("new").lease
+
+
+def test_a_view_is_a_mapping_that_outlives_a_failing_callback(db):
+    first = db.set("v/a", "1")
+    with db.view("v/", on_change=lambda _: 1 / 0) as view:
+        assert (dict(view), view["v/a"], view.revision, view.is_cut_off) == ({b"v/a": b"1"}, b"1", first, False)
+        keys = iter(view)
+        last = db.transact(txn.delete("v/a"), txn.set("v/b", ["x"])).revision
+        eventually(lambda: view.revision == last, "the view follows")
+        assert (list(keys), view.copy(), "v/a" in view) == ([b"v/a"], {b"v/b": ["x"]}, False)
+    assert view.is_cut_off
+
+
+def test_a_second_registration_takes_the_key_over_until_it_closes(db):
+    with db.register("r", "first"):
+        with db.register("r", "second"):
+            assert db.get("r") == b"second"
+        eventually(lambda: db.get("r") == b"first", "the first one returns")
+    assert not db.exists("r")
+
+
+def test_a_lock_that_was_lost_before_its_block_raises_and_can_be_entered_again(db):
+    lock = db.lock("door")
+    db.delete(lock.key)
+    assert lock.lost.wait(PATIENCE)
+    with pytest.raises(sw.LockLost), lock:
+        pytest.fail("the block ran without the lock")
+    with lock:
+        assert db.transact(when=[lock.fence]) and not lock.lost.is_set()
+
+
+def test_garbage_collection_releases_no_lock(shared, db):
+    sw.Client(shared.endpoints).lock("door", ttl=2)
+    gc.collect()
+    with pytest.raises(sw.LockTimeout):
+        db.lock("door", wait=3)
+    db.delete_range("door/")
+
+
+def test_a_callback_may_close_the_client(shared, db):
+    client, closed = sw.Client(shared.endpoints), threading.Semaphore(0)
+    lock = client.lock("door", ttl=600, on_lost=lambda: (client.close(), closed.release()))
+    client.view("", on_change=lambda _: (client.close(), closed.release()))
+    assert closed.acquire(timeout=PATIENCE) and closed.acquire(timeout=PATIENCE)
+    assert lock.lost.is_set() and db.keys() == []
 
 
 def test_a_watch_starts_before_it_is_read_and_ends_when_told(db):

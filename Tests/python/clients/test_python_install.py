@@ -13,6 +13,18 @@ pytestmark = [pytest.mark.suite(slow=True, seconds=150, setup=("wheel",)), pytes
 sw = python_package.load()
 QUEUE = ROOT / "Examples/python/job_queue.py"
 JOBS = 2000
+FORK = """
+import grpc, os, swiftwater
+with swiftwater.Client() as db, db.lock("parent") as lock, db.watch():
+    for _ in range(20):
+        if not os.fork():
+            try:
+                print(db.exists(lock.key), flush=True)
+            except swiftwater.Error as error:
+                print(grpc.__version__ == "1.49.1" and "1.80 or later" in str(error), flush=True)
+            os._exit(0)
+        os.wait()
+"""
 
 
 def from_wheel(rig):
@@ -39,6 +51,8 @@ def test_a_job_queue_records_each_job_once_through_kills_freezes_and_a_restart(r
     with SecureCluster(client="root", failover=True) as cluster:
         ca, cert, key = cluster.cli_flags[1::2]
         db = cluster.enter_context(sw.Client(cluster.endpoints, ca=ca, cert=cert, key=key))
+        variables = dict(SWIFTWATER_ENDPOINTS=cluster[0].endpoint, SWIFTWATER_CA=ca, SWIFTWATER_CERT=cert, SWIFTWATER_KEY=key)
+        assert cluster.run(python, "-c", FORK, env=variables, status=0).stdout.split() == ["True"] * 20
         db.users.add("root")
         db.users.grant("root", "root")
         db.users.add("worker", "secret")

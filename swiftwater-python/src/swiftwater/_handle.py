@@ -2,8 +2,11 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Generator
+from time import monotonic
 from typing import Any, TypeVar
 
+from ._errors import Unavailable
+from ._runtime import Permits
 from ._transport import Transport
 
 H = TypeVar("H", bound="Handle")
@@ -16,6 +19,7 @@ class Handle:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._has_started = False
+        self._starting = Permits(transport.runtime)
 
     def __await__(self: H) -> Generator[Any, None, H]:
         return self._started().__await__()
@@ -24,14 +28,17 @@ class Handle:
         return await self._started()
 
     async def _started(self: H) -> H:
-        if not self._has_started:
-            self._transport.check_usable()
-            self._has_started = True
-            try:
+        if self._has_started:
+            return self
+        self._transport.check_usable()
+        if not await self._starting.acquire(monotonic() + self._transport.timeout):
+            raise Unavailable("no member served the call in time")
+        try:
+            if not self._has_started:
                 await self._start()
-            except BaseException:
-                self._has_started = False
-                raise
+                self._has_started = True
+        finally:
+            self._starting.release()
         return self
 
     async def _start(self) -> None:

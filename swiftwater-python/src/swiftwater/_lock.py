@@ -107,12 +107,11 @@ class Lock(Handle):
     async def _started(self) -> Lock:
         if self._has_started:
             raise Error(f"the lock {self._name!r} was already used: acquire it again with `async with`")
-        await super()._started()
-        return self
-
-    async def _start(self) -> None:
+        self._transport.check_usable()
+        self._has_started = True
         await self._acquire(monotonic() + self._wait)
         self._is_unclaimed = True
+        return self
 
     async def _acquire(self, until: float) -> None:
         while True:

@@ -15,9 +15,6 @@ import grpc
 T = TypeVar("T")
 Job = Coroutine[Any, Any, None]
 Options = list[tuple[str, Any]]
-PARENT = "the process that existed before the fork"
-# The state of a parent process. Collecting it would close channels that only the parent may touch.
-INHERITED: list[object] = []
 
 
 class Signal(Protocol):
@@ -63,6 +60,8 @@ class Runtime(Protocol):
     async def close(self, channels: list[Any]) -> None: ...
 
     async def call(self, method: Any, request: Any, timeout: float, metadata: Any) -> Any: ...
+
+    def open_stream(self, method: Any, request: Any, metadata: Any) -> Any: ...
 
     async def read(self, stream: Any) -> Any:
         """The next message, or None at the end."""

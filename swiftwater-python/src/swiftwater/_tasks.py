@@ -14,7 +14,8 @@ from typing import Any
 import grpc
 
 from ._errors import Error
-from ._runtime import INHERITED, PARENT, CallFailed, Job, Options, seconds_until
+from ._forks import PARENT, forks
+from ._runtime import CallFailed, Job, Options, seconds_until
 
 
 def wake(waiter: asyncio.Future[None]) -> None:
@@ -78,7 +79,7 @@ class Tasks:
 
     def abandon(self, state: object) -> None:
         if self._process != os.getpid():
-            INHERITED.append(state)
+            forks.inherited.append(state)
         elif self._loop and self._loop.is_running():
             raise Error("this client is in use on another thread's event loop: create one for each loop")
 
@@ -104,6 +105,7 @@ class Tasks:
         return await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
 
     def channel(self, owner: object, target: str, credentials: grpc.ChannelCredentials | None, options: Options) -> grpc.aio.Channel:
+        forks.check(is_asyncio=True)
         channel = grpc.aio.secure_channel(target, credentials, options) if credentials else grpc.aio.insecure_channel(target, options)
         weakref.finalize(owner, self._close_soon, channel).atexit = False
         return channel
@@ -119,6 +121,9 @@ class Tasks:
         call = method(request, timeout=timeout, metadata=metadata)
         await self._outlast(call, call)
         return await call
+
+    def open_stream(self, method: Any, request: Any, metadata: Any) -> Any:
+        return method(request, metadata=metadata)
 
     async def read(self, stream: Any) -> Any:
         reading = asyncio.ensure_future(stream.read())

@@ -14,7 +14,9 @@ from typing import Any, cast
 
 import grpc
 
-from ._runtime import INHERITED, PARENT, Job, Options, T, seconds_until
+from ._errors import Error
+from ._forks import PARENT, forks
+from ._runtime import Job, Options, T, seconds_until
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -39,22 +41,23 @@ class ThreadSignal:
         return self._event.wait(seconds_until(deadline))
 
 
-def adapt_to_gevent() -> None:
-    """Otherwise grpcio blocks every greenlet while it waits, and its streams wait for ever."""
+def uses_gevent() -> bool:
     monkey = sys.modules.get("gevent.monkey")
-    if monkey and monkey.is_module_patched("threading"):
-        init_gevent_once()
+    return monkey is not None and monkey.is_module_patched("threading")
 
 
 @functools.cache
-def init_gevent_once() -> None:
+def adapt_to_gevent() -> None:
+    """Otherwise grpcio blocks every greenlet while it waits, and its streams wait for ever."""
     importlib.import_module("grpc.experimental.gevent").init_gevent()
 
 
 class Threads:
     def __init__(self) -> None:
-        adapt_to_gevent()
-        self._process = 0
+        self._process = os.getpid()
+        self._uses_gevent = uses_gevent()
+        if self._uses_gevent:
+            adapt_to_gevent()
 
     def signal(self) -> ThreadSignal:
         return ThreadSignal()
@@ -63,14 +66,15 @@ class Threads:
         return threading.Event()
 
     def claim(self) -> None:
-        if not self._process:
-            self._process = os.getpid()
+        pass
 
     def foreign_owner(self) -> str:
-        return "" if self._process in (0, os.getpid()) else PARENT
+        if self._process != os.getpid():
+            return PARENT
+        return "" if self._uses_gevent == uses_gevent() else "the threads that existed before gevent patched them"
 
     def abandon(self, state: object) -> None:
-        INHERITED.append(state)
+        forks.inherited.append(state)
 
     def caller(self) -> object:
         return threading.get_ident()
@@ -95,7 +99,10 @@ class Threads:
         return socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
 
     def channel(self, owner: object, target: str, credentials: grpc.ChannelCredentials | None, options: Options) -> grpc.Channel:
-        return grpc.secure_channel(target, credentials, options) if credentials else grpc.insecure_channel(target, options)
+        forks.check(is_asyncio=False)
+        channel = grpc.secure_channel(target, credentials, options) if credentials else grpc.insecure_channel(target, options)
+        forks.channels.add(channel)
+        return channel
 
     async def close(self, channels: list[Any]) -> None:
         async def close_all() -> None:
@@ -106,7 +113,16 @@ class Threads:
         await self.finish(close_all(), 1)
 
     async def call(self, method: Any, request: Any, timeout: float, metadata: Any) -> Any:
-        return method(request, timeout, metadata)
+        forks.calls.append(None)
+        try:
+            return method(request, timeout, metadata)
+        finally:
+            forks.calls.pop()
+
+    def open_stream(self, method: Any, request: Any, metadata: Any) -> Any:
+        if (patcher := sys.modules.get("eventlet.patcher")) and patcher.is_monkey_patched("thread"):
+            raise Error("grpcio's streams hang under eventlet: use gevent, threads or swiftwater.aio")
+        return method(request, None, metadata)
 
     async def read(self, stream: Any) -> Any:
         return next(stream, None)

@@ -96,7 +96,7 @@ class Transport:
 
     async def stream(self, name: str, request: Any, retry: Retry, read: Callable[[Stream], Awaitable[T]]) -> T:
         def attempt(to: Connection, _: float, metadata: Metadata) -> Awaitable[T]:
-            return read(Stream(to.method(name)(request, metadata=metadata), to, retry.patience, self._watchdog))
+            return read(Stream(self.runtime.open_stream(to.method(name), request, metadata), to, retry.patience, self._watchdog))
 
         return await self.run(attempt, retry)
 
@@ -178,12 +178,13 @@ class Transport:
         with self._mutex:
             self.is_closing = True
             leases = list(self._leases)
-        alive = [lease for lease in leases if not lease._ended.is_set()]
-        for lease in alive:
+        for lease in leases:
+            lease._is_releasing |= not lease._ended.is_set()
+        for lease in leases:
             lease._end("was revoked when the client closed")
         try:
-            # A block that has just ended may still be revoking its lease.
-            for lease in [*alive, *(lease for lease in leases if lease._is_releasing)]:
+            # This includes those that another caller is still revoking, whose calls end with the connections.
+            for lease in [each for each in leases if each._is_releasing]:
                 if not await lease._revoke_quietly(CLOSE_SECONDS):
                     # The others would only wait for the same outage.
                     break

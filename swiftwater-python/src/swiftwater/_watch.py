@@ -53,8 +53,12 @@ class Watch(Handle):
         self._stop()
 
     async def _start(self) -> None:
-        self._retry.deadline = monotonic() + self._transport.timeout
-        await self._connect()
+        self._retry = self._transport.retry()
+        try:
+            await self._connect()
+        except Error:
+            if not self._is_closed:
+                raise
 
     def _stop(self) -> None:
         self._is_closed = True
@@ -69,6 +73,7 @@ class Watch(Handle):
         """Waits for changes; none at the end. Without a limit, they make up whole revisions."""
         if not self._is_over():
             self._transport.check_usable()
+            await self._started()
         await self._turn.acquire(math.inf)
         try:
             while not self._is_over():
@@ -79,7 +84,7 @@ class Watch(Handle):
                 except Error as error:
                     if self._is_over():
                         break
-                    if not isinstance(error, Unavailable) or not self._has_started:
+                    if not isinstance(error, Unavailable):
                         raise
                     log.warning("a watch is waiting for the cluster: %s", error)
             self._stop()
@@ -105,7 +110,6 @@ class Watch(Handle):
         if stream is None:
             self._retry.deadline = min(self._until, monotonic() + self._transport.timeout)
             await self._connect()
-            self._has_started = True
             return
         try:
             self._take(stream, await stream.read(self._until))

@@ -1,0 +1,164 @@
+"""What only the asyncio client must get right. test_client_rules.py has the rest."""
+
+import asyncio
+import gc
+import itertools
+import os
+import threading
+import types
+
+import pytest
+import python_package
+from rig import PATIENCE
+
+pytestmark = pytest.mark.cluster(members=1)
+sw = python_package.load()
+
+
+def run(cluster, body):
+    async def main():
+        async with sw.aio.Client(cluster.endpoints, timeout=PATIENCE) as db:
+            return await body(db)
+    return asyncio.run(main())
+
+
+async def until(condition):
+    async with asyncio.timeout(PATIENCE):
+        while not await condition():
+            await asyncio.sleep(0.01)
+
+
+async def was_cancelled_at(step, coroutine, is_late):
+    """Cancels a coroutine at its suspension with this number: at once, or when the thing that it waits for has just happened."""
+    @types.coroutine
+    def stepping():
+        task, error = asyncio.current_task(), None
+        for number in itertools.count():
+            try:
+                future = coroutine.throw(error) if error else coroutine.send(None)
+            except StopIteration:
+                assert number <= step, "the cancellation was swallowed"
+                return
+            if number == step:
+                future.add_done_callback(lambda _: task.cancel()) if is_late and future else task.cancel()
+            try:
+                error = yield future
+            except asyncio.CancelledError as cancelled:
+                error = cancelled
+
+    async def outer():
+        await stepping()
+
+    task = asyncio.create_task(outer())
+    await asyncio.wait([task])
+    return task.cancelled() or task.result()
+
+
+@pytest.mark.main_path
+@pytest.mark.parametrize("is_late", [False, True])
+def test_a_cancellation_at_any_await_leaves_no_key_and_no_lease(shared, is_late):
+    async def work(db):
+        async with db.register("worker", "", ttl=600), db.lock("door", ttl=600), db.view("door/"):
+            await db.increment("count")
+
+    async def body(db):
+        async def is_clean():
+            return not await db.count("door/") and not await db.exists("worker") and not shared.json("lease", "list")["leases"]
+
+        for step in itertools.count():
+            # A new client also opens its session and its connection on the way.
+            async with sw.aio.Client(shared.endpoints) as victim:
+                if not await was_cancelled_at(step, work(victim), is_late):
+                    return step
+                await until(is_clean)
+                await work(victim)
+
+    assert run(shared, body) > 10
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+def test_a_cancelled_read_of_a_watch_loses_no_change(shared, is_late):
+    async def body(db):
+        seen, written = [], []
+
+        async def read():
+            seen.append((await anext(watch)).revision)
+
+        async with db.watch("w") as watch:
+            for step in [0, 0, 1, 1] * 5:
+                written.append(await db.set("w", ""))
+                await was_cancelled_at(step, read(), is_late)
+            while len(seen) < len(written):
+                await read()
+        assert seen == written
+
+    run(shared, body)
+
+
+def test_one_process_holds_a_thousand_watches_and_a_hundred_locks_without_threads(cluster):
+    async def body(db):
+        await db.get("connects")
+        threads = threading.active_count()
+        watches = await asyncio.gather(*(db.watch(key=f"w{number}") for number in range(1000)))
+        locks = await asyncio.gather(*(db.lock(f"l{number}") for number in range(100)))
+        changes = asyncio.gather(*map(anext, watches))
+        # The restart is over before a lease could expire; the wait is not.
+        await asyncio.to_thread(lambda: (cluster.kill(), cluster.start()))
+        await asyncio.sleep(11)
+        revisions = await asyncio.gather(*(db.set(f"w{number}", "") for number in range(1000)))
+        assert [change.revision for change in await changes] == revisions
+        assert await db.transact(when=[lock.fence for lock in locks]) and not any(lock.lost.is_set() for lock in locks)
+        # One is that of `to_thread`.
+        assert threading.active_count() <= threads + 1
+
+    run(cluster, body)
+
+
+def test_closing_the_client_raises_in_a_call_instead_of_cancelling_its_task(cluster):
+    async def body(db):
+        watch = await db.watch()
+        cluster[0].pause()
+        calls = asyncio.gather(db.get("k"), db.keys(), anext(watch, "ended"), return_exceptions=True)
+        await asyncio.sleep(0.1)
+        await db.close()
+        assert [str(each) for each in await calls] == ["the client is closed", "the client is closed", "ended"]
+
+    run(cluster, body)
+
+
+def test_a_client_serves_one_event_loop_after_another_but_not_two_at_once(shared):
+    db = sw.aio.Client(shared.endpoints)
+    assert [asyncio.run(db.increment("loops")) for _ in range(3)] == [1, 2, 3]
+
+    async def body():
+        await db.get("k")
+        with pytest.raises(sw.Error, match="one for each loop"):
+            await asyncio.to_thread(asyncio.run, db.get("k"))
+
+    asyncio.run(body())
+
+
+def test_abandoned_watches_and_connections_are_closed(cluster):
+    def sockets():
+        gc.collect()
+        return len(os.listdir(f"/proc/{cluster[0].pid}/fd"))
+
+    async def body(db):
+        blocking = sw.Client(cluster.endpoints)
+        await db.set("k", "")
+        before = sockets()
+        for _ in range(5):
+            async for _ in db.watch(from_revision=1):
+                break
+            next(blocking.watch(from_revision=1))
+            # As after a failure.
+            for endpoint in db._transport._endpoints + blocking._core._transport._endpoints:
+                endpoint.leave(endpoint._current)
+                endpoint._newest.clear()
+
+        async def are_closed():
+            return sockets() <= before
+
+        await until(are_closed)
+
+    run(cluster, body)
