@@ -145,6 +145,19 @@ struct AuthTests {
         #expect((0..<20).allSatisfy { revisions($0) == revisions(20) })
     }
 
+    @Test("a progress report that would pass held news follows it")
+    func progressAfterHeldNews() throws {
+        var member = try Screened()
+        _ = member.turn((0..<20).map { .watch($0, "a/", by: ann) }, work: 1_000)
+        try member.keyspace.apply(.auth, AuthChange.role("other", .add).encode())
+        try member.keyspace.apply(.command, Command.single(.set(key: "a/1", value: .data("v"))).encode())
+        var told = member.turn([.progress(of: 0)])
+        #expect(!told.contains { $0.isCommon })
+        for _ in 0..<40 { told += member.turn() }
+        #expect(told.count(where: \.isCommon) == 1 && told.last?.isCommon == true)
+        #expect(told.filter { !$0.changes.isEmpty }.flatMap(\.watchers).count == 20)
+    }
+
     @Test("a turn tells little held news, though its watches are quickly judged", arguments: [(1, 40), (64_000, 1)])
     func heldNewsInSlices(valueSize: Int, told: Int) throws {
         var member = try Screened()

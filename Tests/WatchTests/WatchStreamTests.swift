@@ -40,4 +40,58 @@ import Testing
         asked += [stream.askProgress(through: near.id, present: 8), stream.askProgress(through: near.id, present: 9)]
         #expect(asked.map { $0 != nil } == [false, false, true])
     }
+
+    private mutating func passesAnswer(for feed: inout WatchFeed) -> Bool {
+        let answer = WatchNews(watchers: [feed.id], revision: 7, isCommon: true)
+        guard case .commonProgress = stream.hear(answer, for: &feed, hasRoom: true, isWritable: true) else { return false }
+        return true
+    }
+
+    @Test("A watch that begins while the revision is read silences no request", arguments: [0, 2, 7, 8] as [UInt64])
+    mutating func watchDuringRead(start: UInt64) {
+        var first = quietWatch(1)
+        stream.isReadingRevision = true
+        #expect(!stream.mustAnswer(before: start, present: 7, earliest: 2))
+        _ = quietWatch(2, start: start)
+        let question = stream.askProgress(through: first.id, present: 6)
+        let isAnswered = passesAnswer(for: &first)
+        #expect(question != nil && isAnswered)
+    }
+
+    enum Change: CaseIterable { case watchBegins, watchPauses, carrierLeaves }
+
+    @Test("The store is asked again when the watches change, and its earlier answer is dropped", arguments: Change.allCases)
+    mutating func repeatedQuestion(change: Change) {
+        var first = quietWatch(1)
+        var second = quietWatch(2)
+        _ = stream.askProgress(through: second.id, present: 7)
+        #expect(!stream.mustRepeatQuestion)
+        switch change {
+        case .watchBegins: _ = quietWatch(3, start: 8)
+        case .carrierLeaves: stream.cancel(second)
+        case .watchPauses:
+            let news = WatchNews(watchers: [second.id], revision: 7, changes: [KeyChange(key: "a", revision: 7, now: nil)])
+            _ = stream.hear(news, for: &second, hasRoom: false, isWritable: false)
+        }
+        let passesEarlier = passesAnswer(for: &first)
+        #expect(!passesEarlier && stream.mustRepeatQuestion)
+        let question = stream.repeatQuestion(through: first.id)
+        _ = stream.resume()
+        let passesLater = passesAnswer(for: &first)
+        #expect(question != nil && passesLater)
+        _ = quietWatch(4)
+        #expect(!stream.mustRepeatQuestion)
+    }
+
+    @Test("A request is answered before a watch from the future or a compacted revision, and not after one from the future")
+    mutating func answerFirst() {
+        let first = quietWatch(1)
+        let starts: [UInt64] = [0, 3, 4, 8, 9]
+        #expect(!starts.contains { stream.mustAnswer(before: $0, present: 7, earliest: 4) })
+        _ = stream.askProgress(through: first.id, present: 7)
+        #expect(starts.filter { stream.mustAnswer(before: $0, present: 7, earliest: 4) } == [3, 9])
+        _ = quietWatch(2, start: 9)
+        let question = stream.repeatQuestion(through: first.id)
+        #expect(question == nil && !stream.mustRepeatQuestion)
+    }
 }

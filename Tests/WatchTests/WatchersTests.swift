@@ -219,10 +219,27 @@ struct WatchersTests {
         hall.turn(.progress(of: 1, through: 30_001), .progress(of: 3, through: 30_001))
         #expect(hall.news.filter(\.isCommon) == [WatchNews(watchers: [3], revision: 30_001, isCommon: true)])
         hall.settle()
+        #expect(hall.news.last == WatchNews(watchers: [1], revision: 30_001, isCommon: true))
+        #expect(hall.heard(2).last?.revision == 30_001)
         hall.turn(.progress(of: 2, through: 30_001), .progress(of: 9, through: 30_001), .progress(of: 4, through: 30_002))
-        #expect(hall.news.filter(\.isCommon).map(\.watchers) == [[3], [2]])
+        #expect(hall.news.filter(\.isCommon).map(\.watchers) == [[3], [1], [2]])
         hall.turn(.busy(1), .progress(of: 2, through: 30_001))
-        #expect(hall.news.count(where: \.isCommon) == 2 && !hall.watchers.hasMore)
+        #expect(hall.news.count(where: \.isCommon) == 3 && !hall.watchers.hasMore)
+    }
+
+    @Test("A progress request waits for its revision and for an unsynced watcher, and is answered once", arguments: [false, true])
+    func waitingProgress(isCanceled: Bool) throws {
+        var hall = try Hall()
+        hall.turn(.begin(1, .init(.key("quiet")), from: 2, .on(stream: 1)), .begin(2, Self.all, from: 2, .on(stream: 1)))
+        hall.turn(.progress(of: 1, through: 2))
+        hall.turn(.busy(2))
+        try hall.set("a")
+        hall.settle()
+        #expect(!hall.news.contains { $0.isCommon })
+        hall.turn(isCanceled ? .end(2) : .ready(2))
+        hall.settle()
+        #expect(hall.news.filter(\.isCommon) == [WatchNews(watchers: [1], revision: 2, isCommon: true)])
+        #expect(hall.news.last?.isCommon == true && hall.keys(2) == (isCanceled ? [] : ["a"]))
     }
 
     @Test("The common progress does not pass the changes of a watcher whose start revision has just been reached")

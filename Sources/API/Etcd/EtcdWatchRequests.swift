@@ -4,6 +4,7 @@ import DequeModule
 import EventLoop
 import Keyspace
 import Server
+import Watch
 import Wire
 
 /// Carries out the requests of one `EtcdWatchStream`, in order.
@@ -16,6 +17,8 @@ final class EtcdWatchRequests {
         var revision: UInt64?
         /// The leader has been asked since it arrived.
         var isConfirmed = false
+        /// It has waited for the answer to an earlier progress request.
+        var hasYielded = false
     }
 
     /// A new watch may need many permissions. The other requests then wait for another turn.
@@ -57,6 +60,11 @@ final class EtcdWatchRequests {
                 if !next.isConfirmed, let keys = wanted.keys, !store.gate.plainlyGrants(.read(keys), to: call) {
                     return confirm(for: stream)
                 }
+                if !next.hasYielded, answersProgress(before: wanted, at: revision, on: stream) {
+                    pending[0].hasYielded = true
+                    // The store answers in its next turn, which comes before this timer.
+                    return OneShot(store.loop).start(after: .milliseconds(1)) { self.obeyLater(for: stream) }
+                }
                 if wanted.from > 0, let delay = store.gate.delay(ofResumingOn: call) {
                     return OneShot(store.loop).start(after: min(delay, .seconds(1))) { self.obeyLater(for: stream) }
                 }
@@ -85,9 +93,16 @@ final class EtcdWatchRequests {
         }
     }
 
+    /// The watch must not wait for the leader, so this answer has the member's own revision, as all of etcd's have.
+    private func answersProgress(before wanted: Wire.Etcd.WatchCreation, at revision: UInt64, on stream: EtcdWatchStream) -> Bool {
+        stream.state.mustAnswer(before: UInt64(clamping: wanted.from), present: revision, earliest: store.earliestChange)
+            && stream.askProgress(present: store.revision)
+    }
+
     /// The answer covers every write that was acknowledged before the request, which Kubernetes' consistent lists rely on.
     private func askProgress(for stream: EtcdWatchStream) {
         progressReads = min(progressReads + 1, 2)
+        stream.state.isReadingRevision = true
         if progressReads == 1 { readForProgress(for: stream) }
     }
 
@@ -98,6 +113,7 @@ final class EtcdWatchRequests {
                 guard !call.isClosed else { return }
                 stream.askProgress(present: revision)
                 progressReads -= 1
+                stream.state.isReadingRevision = progressReads > 0
                 if progressReads > 0 { readForProgress(for: stream) }
             }
         }

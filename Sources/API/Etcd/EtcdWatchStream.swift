@@ -58,11 +58,19 @@ final class EtcdWatchStream {
 
     // MARK: Requests
 
-    func askProgress(present: UInt64) {
+    /// False if the request gets no answer.
+    @discardableResult
+    func askProgress(present: UInt64) -> Bool {
         guard let carrier = watches.first?.value, let question = state.askProgress(through: carrier.feed.id, present: present) else {
-            return
+            return false
         }
         store.watches.tell(question)
+        return true
+    }
+
+    private func repeatQuestion() {
+        guard state.mustRepeatQuestion, let carrier = watches.first?.value else { return }
+        if let question = state.repeatQuestion(through: carrier.feed.id) { store.watches.tell(question) }
     }
 
     func create(_ wanted: Wire.Etcd.WatchCreation, at revision: UInt64) {
@@ -121,6 +129,7 @@ final class EtcdWatchStream {
     /// Schedules whatever the stream can do next. Called after each change to its requests or its output.
     func advance() {
         guard !call.isClosed else { return }
+        repeatQuestion()
         // jetcd closes a watcher this way, and never cancels the stream.
         if isHalfClosed, watches.isEmpty, requests.isEmpty, output.backlog.isEmpty { return call.finish() }
         // A client that asks faster than it reads, or than it is answered, waits.

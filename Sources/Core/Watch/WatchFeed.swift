@@ -17,8 +17,8 @@ public struct WatchFeed: Sendable {
     public internal(set) var isCompacted = false
     /// The client has only a part of a revision. The history cannot resume there.
     var isWithinRevision = false
-    /// The store had not reached `start` when the watch began.
-    var beganEarly = false
+    /// The least revision of a common progress report that may speak for it. Nil if the store had reached that when the watch began.
+    var awaitedRevision: UInt64?
 
     public init(start: UInt64, takesAllProgress: Bool) {
         self.start = start

@@ -72,7 +72,10 @@ struct WatchRights: Sendable {
         -> [WatchNews]
     {
         // This answer speaks for all watches of a stream, and the news of one may just have been held.
-        if news.isCommon, watchers.table.hasUnsynced(in: watchers.table[news.watchers[0]].stream) { return [] }
+        if news.isCommon, watchers.table.hasUnsynced(in: watchers.table[news.watchers[0]].stream) {
+            watchers.ask(forProgressOf: news.watchers[0], through: news.revision)
+            return []
+        }
         var endings: [WatchNews] = []
         for id in news.watchers where watchers.table[id].allowedIn != epoch && !watchers.table[id].holds.contains(.forbidden) {
             if work > 0, held[id] == nil {

@@ -25,11 +25,15 @@ public struct WatchStream: Sendable {
     private static let mostResumed = 256
 
     private var paused = Line<Pause>()
-    /// A watch has begun since the client last asked for the common progress: the question does not know of it.
-    private var isGrowing = false
+    /// The revision that the answer to the open progress request must reach.
+    private var owedRevision: UInt64?
+    /// The watch that carries the store's answer. Nil if the store must be asked again, because the watches have changed.
+    private var carrier: WatchID?
+    /// A progress request has arrived, and the transport still reads the revision for `askProgress`.
+    public var isReadingRevision = false
     /// The common progress reports that were sent, and the revision of the last. Each speaks for all watches that had begun by then.
     private var reports: (count: Int, revision: UInt64) = (0, 0)
-    /// How many watches wait for each start revision that the store had not reached.
+    /// How many watches wait for each `WatchFeed.awaitedRevision`.
     private var earlyStarts: [UInt64: Int] = [:]
     /// The newest revision that a watch without a `start` has been told that it follows.
     private var newestPresent: UInt64 = 0
@@ -38,21 +42,27 @@ public struct WatchStream: Sendable {
     public init() {}
 
     public var hasPaused: Bool { !paused.isEmpty }
+    /// Whether the transport must call `repeatQuestion`.
+    public var mustRepeatQuestion: Bool { owedRevision != nil && carrier == nil }
+    private var owesProgress: Bool { isReadingRevision || owedRevision != nil }
 
     /// `present`: the store's revision when the client asked.
     public mutating func begin(_ feed: inout WatchFeed, _ request: WatchRequest, present: UInt64, _ options: WatchOptions) -> WatchInput {
-        isGrowing = true
+        carrier = nil
         newestPresent = max(newestPresent, present)
         feed.resumesAt = feed.start == 0 ? present : feed.start
         feed.earlierReports = reports.count
-        feed.beganEarly = feed.start > present
-        if feed.beganEarly { earlyStarts[feed.start, default: 0] += 1 }
+        // A client resumes after the reported revision, so an earlier request may be answered with the revision before the start.
+        let awaited = owesProgress && feed.start > 0 ? feed.start - 1 : feed.start
+        feed.awaitedRevision = awaited > present ? awaited : nil
+        if awaited > present { earlyStarts[awaited, default: 0] += 1 }
         return .begin(feed.id, request, from: feed.start == 0 ? present + 1 : feed.start, options)
     }
 
     public mutating func cancel(_ feed: WatchFeed) {
         _ = paused.remove(feed.id)
-        if feed.beganEarly, let count = earlyStarts[feed.start] { earlyStarts[feed.start] = count > 1 ? count - 1 : nil }
+        if carrier == feed.id { carrier = nil }
+        if let awaited = feed.awaitedRevision, let count = earlyStarts[awaited] { earlyStarts[awaited] = count > 1 ? count - 1 : nil }
     }
 
     /// `hasRoom`: whether the transport can take the changes of this news. `isWritable`: whether it can take a small message.
@@ -67,7 +77,8 @@ public struct WatchStream: Sendable {
         }
         if news.isCommon {
             // The store found every watch synced before these began or paused.
-            guard paused.isEmpty && !isGrowing || sabotage == .progressPassesPaused else { return .nothing }
+            guard paused.isEmpty && carrier != nil || sabotage == .progressPassesPaused else { return .nothing }
+            owedRevision = nil
             reports = (reports.count + 1, news.revision)
             return .commonProgress
         }
@@ -75,6 +86,7 @@ public struct WatchStream: Sendable {
             guard feed.isWithinRevision || hasRoom() else {
                 feed.sentThrough = nil
                 paused.append(Pause(id: feed.id))
+                carrier = nil
                 return .pause(.pause(feed.id, from: sabotage == .resumeSkipsChanges ? last : news.changes.first?.revision ?? last))
             }
             feed.sentThrough = news.revision
@@ -108,11 +120,26 @@ public struct WatchStream: Sendable {
     /// The client asks how far all its watches are. `carrier` is any of them. etcd does not answer while one has yet to start: the
     /// answer would speak for that watch too.
     public mutating func askProgress(through carrier: WatchID, present: UInt64) -> WatchInput? {
+        let revision = max(present, newestPresent, owedRevision ?? 0)
         if !earlyStarts.isEmpty {
-            guard earlyStarts.keys.allSatisfy({ $0 <= present }) else { return nil }
+            guard earlyStarts.keys.allSatisfy({ $0 <= revision }) else { return nil }
             earlyStarts = [:]
         }
-        isGrowing = false
-        return .progress(of: carrier, through: max(present, newestPresent))
+        self.carrier = carrier
+        owedRevision = revision
+        return .progress(of: carrier, through: revision)
+    }
+
+    /// Asks the store again, so that its answer also covers the watches that have begun or paused since.
+    public mutating func repeatQuestion(through carrier: WatchID) -> WatchInput? {
+        guard let revision = owedRevision.take() else { return nil }
+        return askProgress(through: carrier, present: revision)
+    }
+
+    /// Whether an open progress request must be answered before a watch from `start` begins. No report can speak for a watch that starts
+    /// after the next revision, or before `earliest`, the first revision in the history.
+    public func mustAnswer(before start: UInt64, present: UInt64, earliest: UInt64) -> Bool {
+        guard owesProgress, start > 0 else { return false }
+        return start > present + 1 || max(start, 2) < earliest
     }
 }

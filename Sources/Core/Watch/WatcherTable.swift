@@ -16,6 +16,7 @@ struct WatcherTable: Sendable {
     /// Without those that have ended.
     private(set) var count = 0
     private(set) var syncedCount = 0
+    var questions = ProgressQuestions()
 
     var pageCount: Int { pages.count }
 
@@ -76,6 +77,7 @@ struct WatcherTable: Sendable {
         guard stream != 0 else { return }
         let total = unsyncedByStream[stream, default: 0] + more
         unsyncedByStream[stream] = total == 0 ? nil : total
+        if total == 0 { questions.wake(stream) }
     }
 
     private static var vacant: Watcher { Watcher(WatchID(0), WatchRequest(.key(Bytes())), after: 0, WatchOptions()) }

@@ -1,16 +1,6 @@
 @_spi(Sabotage) import Base
 import Keyspace
 
-/// A client asks how far all watches of its stream are.
-struct ProgressQuestion: Sendable, Identifiable {
-    /// The stream.
-    let id: UInt64
-    /// The watcher that carries the answer.
-    let watcher: WatchID
-    /// The answer must be at least this revision.
-    let revision: UInt64
-}
-
 // News without changes: progress, and dismissal.
 extension Watchers {
     /// The clients of a member whose disk hangs would come back at once, so it keeps their watches this long.
@@ -39,17 +29,21 @@ extension Watchers {
     /// Replaces the stream's earlier question, which may not know of a watch that has begun since.
     mutating func ask(forProgressOf id: WatchID, through revision: UInt64) {
         guard table.contains(id) else { return }
-        _ = questions.remove(table[id].stream)
-        questions.append(ProgressQuestion(id: table[id].stream, watcher: id, revision: revision))
+        table.questions.add(ProgressQuestion(id: table[id].stream, watcher: id, revision: revision))
     }
 
-    /// As in etcd, a stream with an unsynced watcher gets no answer. The outbox must be empty.
-    mutating func answerQuestions(applied: UInt64, into news: inout [WatchNews]) {
+    /// A question waits until its revision is reached and all watchers of its stream are synced. The outbox must be empty.
+    mutating func answerQuestions(into news: inout [WatchNews]) {
         let reached = synced.cursor.revision
-        while let question = questions.first, question.revision <= reached || question.revision > applied {
-            _ = questions.popFirst()
-            guard question.revision <= reached, table.contains(question.watcher), !table.hasUnsynced(in: question.id) else { continue }
-            news.append(WatchNews(watchers: [question.watcher], revision: reached, isCommon: true))
+        for _ in 0..<table.questions.readyCount {
+            guard let question = table.questions.popReady(), table.contains(question.watcher) else { continue }
+            if table.hasUnsynced(in: question.id) {
+                table.questions.park(question)
+            } else if question.revision > reached {
+                table.questions.add(question)
+            } else {
+                news.append(WatchNews(watchers: [question.watcher], revision: reached, isCommon: true))
+            }
         }
     }
 

@@ -18,7 +18,6 @@ struct Watchers: Sendable {
     var large: LargeRevisions
 
     var reports = ProgressSchedule()
-    var questions = Line<ProgressQuestion>()
     /// Ends the watches of a member that has no leader.
     var dismissal = WatcherSweep()
     var dismissesAll = false
@@ -38,7 +37,7 @@ struct Watchers: Sendable {
     /// Whether another turn would have work at once.
     var hasMore: Bool {
         let isCatchingUp = !queue.isEmpty || passes.hasRunning
-        let hasChores = !questions.isEmpty || dismissal.isRunning || large.isReleasing
+        let hasChores = dismissal.isRunning || large.isReleasing
         return !outbox.isEmpty || synced.isBehind(applied) || isCatchingUp || hasChores
     }
 
@@ -135,7 +134,8 @@ struct Watchers: Sendable {
         if outbox.isEmpty || limits.sabotage != .watchWakeUpLost { applied = keyspace.revision }
         large.forget(before: keyspace.earliestChange)
         readers.dropOutgrown(keyspace, now: now)
-        guard table.count > 0 || hasMore || now >= deadline else { return }
+        let hasClients = table.count > 0 || table.questions.readyCount > 0
+        guard hasClients || hasMore || now >= deadline else { return }
         if outbox.isEmpty {
             var found: [WatchNews] = []
             let step = synced.advance(through: keyspace.revision, in: keyspace, &table, &large, limits, now: now, into: &found)
@@ -146,7 +146,7 @@ struct Watchers: Sendable {
             if !found.isEmpty { outbox.add(found) }
         }
         if !outbox.isEmpty { outbox.send(most: limits.messagesPerTurn, into: &news) }
-        if outbox.isEmpty { answerQuestions(applied: keyspace.revision, into: &news) }
+        if outbox.isEmpty { answerQuestions(into: &news) }
     }
 
     mutating func settle(_ step: WatcherGroup.Step) {

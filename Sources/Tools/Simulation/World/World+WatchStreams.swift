@@ -50,7 +50,9 @@ extension World {
         let takesFragments = client.watches[place].takesFragments
         switch step {
         case .nothing: return
-        case .pause(let input): tell(member, input)
+        case .pause(let input):
+            tell(member, input)
+            repeatQuestion(for: client, member)
         case .changes where takesFragments:
             var (fragment, fragments) = (news, news.fragments(plan.replicaLimits.watch)[...])
             while let changes = fragments.popFirst() {
@@ -76,6 +78,11 @@ extension World {
     func askProgress(for client: WatchClient, _ member: Machine) {
         guard let present = member.process?.node.replica.revision, let carrier = client.feeds.first?.id else { return }
         if let question = client.stream.askProgress(through: carrier, present: present) { tell(member, question) }
+    }
+
+    func repeatQuestion(for client: WatchClient, _ member: Machine) {
+        guard client.stream.mustRepeatQuestion, let carrier = client.feeds.first?.id else { return }
+        if let question = client.stream.repeatQuestion(through: carrier) { tell(member, question) }
     }
 
     /// A member that asks for no further turn must owe no watcher an event. Watchers may wait for a pass that has a deadline.

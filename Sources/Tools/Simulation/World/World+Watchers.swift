@@ -102,6 +102,7 @@ extension World {
         client.watches[place].given = (max(first, 2) - 1, oracle.chronicle.place(of: first))
         client.watches[place].feed = feed
         send(.created(feed.id), to: client)
+        repeatQuestion(for: client, member)
     }
 
     private func cancel(_ place: Int, of client: WatchClient) {
