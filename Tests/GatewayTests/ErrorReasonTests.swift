@@ -3,12 +3,12 @@ import Base
 import Consensus
 import GRPC
 import Node
-import Replica
 import Testing
 import Wire
 
 @testable import Gateway
 @testable import Keyspace
+@testable import Replica
 @testable import Server
 
 @Suite("What a failure becomes in each API, also when another member reported it")
@@ -87,12 +87,45 @@ struct ErrorReasonTests {
             #expect(Status(etcd: other) == Status(code, failure.reason == .atLimit ? "other words" : etcd))
         }
         for (failure, code, etcd) in Self.membership {
-            #expect(Status(membership: Status(reworded(failure))) == Status(code, "etcdserver: \(etcd)"))
+            #expect(Status(etcd: Status(reworded(failure))) == Status(code, "etcdserver: \(etcd)"))
         }
         #expect(Ledger.Account.allCases.allSatisfy { httpStatus(Ledger().refusal($0)) == 429 })
         // A member that has no node yet refuses calls before any API sees them.
         let others: Set<ErrorReason> = [.connectionRefused, .overPrefixQuota, .starting, .repairing]
         #expect(Set(ErrorReason.allCases).subtracting(Self.all.map(\.reason)) == others)
+    }
+
+    /// Failures whose reason is `other`, and results of calls to the leader.
+    @Test("A failure without a reason has the error that etcd gives in its place")
+    func withoutReason() throws {
+        let late: [Failure] = [.overtaken, .callEnded, .transferTimedOut, .changeNotBegun, .changeInProgress, .noAnswerInTime]
+        for failure in late + [Failure(.transferring(to: MemberID(1)), Configuration(members: []))] {
+            #expect(Status(etcd: try forwarded(failure)) == Status(.unavailable, "etcdserver: request timed out"), "\(failure)")
+        }
+        #expect(Status(etcd: OperationFailure(operation: 0, reason: .overAllowance(needed: 1))) == EtcdStatus.timedOut)
+        for code in [StatusCode.unavailable, .deadlineExceeded, .cancelled, .internal] {
+            #expect(Status(etcd: Status(code, "the connection to the leader broke")) == EtcdStatus.timedOut)
+        }
+        for refusal in [Consensus.Refusal.quorumSilent([MemberID(1)]), .quorumBehind([MemberID(1)])] {
+            #expect(Status(etcd: Failure(refusal, Configuration(members: []))) == Status(.unavailable, "etcdserver: unhealthy cluster"))
+        }
+        for failure in [Failure.mirrors, .needsUpgrade, .leasesUnknown, .rangesUnknown, .usersUnknown, .pastUnknown] {
+            #expect(Status(etcd: try forwarded(failure)) == Status(failure))
+        }
+    }
+
+    /// The rules are in `unaryClientInterceptor` and `isSafeRetryMutableRPC` of etcd's Go client.
+    @Test("No failure makes etcd's Go client repeat a write that may have been applied", arguments: ErrorReason.allCases)
+    func writesInDoubt(reason: ErrorReason) {
+        let ownWords: Set<ErrorReason> = [.other, .atLimit, .overPrefixQuota, .starting, .repairing]
+        for code in (0...16).compactMap(Failure.Code.init(rawValue:)) {
+            let status = Status(etcd: Failure(code, "own words", notApplied: false, reason: reason))
+            #expect(status.code != .deadlineExceeded && status.code != .cancelled && status != EtcdStatus.noConnection)
+            #expect(status.message.hasPrefix("etcdserver: ") || ownWords.contains(reason))
+            if reason == .other, [.unknown, .unavailable, .deadlineExceeded].contains(code) {
+                #expect(status.code == .unavailable && status.message.hasPrefix("etcdserver: request timed out"))
+            }
+        }
     }
 
     @Test("A prefix quota is named in every API, and is not taken for overload or a full store")

@@ -8,7 +8,7 @@ import Wire
 extension EtcdServices {
     func registerAuth() {
         func register(_ name: String, _ handle: @escaping Methods.Unary) {
-            methods.unary("/etcdserverpb.Auth/" + name, .etcd, maxMessageBytes: Accounts.maxMessageBytes, handle)
+            unary("/etcdserverpb.Auth/" + name, maxMessageBytes: Accounts.maxMessageBytes, handle)
         }
         for change in Wire.Etcd.AuthCall.allCases {
             register(change.rawValue) { call, message throws(Wire.DecodeFailure) in

@@ -84,7 +84,7 @@ extension Call {
             }
             // It may still have to catch up before it votes, as etcd's new members have.
             if isNew, let member = changed[name: request.name] { return reply(changed, added: member.listedID) }
-            if response.status == .ok { reply(changed) } else { fail(Status(.unavailable, response.message)) }
+            if response.status == .ok { reply(changed) } else { fail(EtcdStatus.timedOut) }
         }
     }
 }

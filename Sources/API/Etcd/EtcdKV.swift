@@ -51,7 +51,7 @@ final class EtcdKV {
         do { return try decode(message) } catch {
             let most = store.options.etcdLimits.requestBytes + MemberOptions.messageOverhead
             guard message.byteCount > most else { throw error }
-            call.fail(Status(.resourceExhausted, "grpc: received message larger than max (\(message.byteCount) vs. \(most))"))
+            call.fail(EtcdStatus.messageTooLarge(message.byteCount, limit: most))
             return nil
         }
     }

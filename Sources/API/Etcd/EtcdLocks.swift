@@ -8,6 +8,7 @@ import Wire
 // etcd's Lock and Election services (proto/etcd/lock.proto and election.proto).
 extension EtcdServices {
     private static let leaderMissing = Status(.unknown, #""leader" field must be provided"#)
+    private static let keyMissing = Status(.unknown, Wire.Etcd.Objection.emptyKey.rawValue)
 
     func registerLocks() {
         recipe("/v3lockpb.Lock/Lock") { call, message throws(Wire.DecodeFailure) in
@@ -19,7 +20,7 @@ extension EtcdServices {
         }
         unary("/v3lockpb.Lock/Unlock") { call, message throws(Wire.DecodeFailure) in
             let key = try call.codec.decodeEtcdUnlock(message)
-            guard !key.isEmpty else { return call.fail(Status(.unknown, "etcdserver: key is not provided")) }
+            guard !key.isEmpty else { return call.fail(Self.keyMissing) }
             call.store.locks.release(call, key, then: call.replyWithHeader)
         }
         recipe("/v3electionpb.Election/Campaign") { call, message throws(Wire.DecodeFailure) in
@@ -34,10 +35,12 @@ extension EtcdServices {
             guard case (let candidacy?, let value) = try call.codec.decodeEtcdProclaim(message) else {
                 return call.fail(Self.leaderMissing)
             }
+            guard !candidacy.key.isEmpty else { return call.fail(Self.keyMissing) }
             call.store.locks.proclaim(call, value, as: candidacy, then: call.replyWithHeader)
         }
         recipe("/v3electionpb.Election/Resign") { call, message throws(Wire.DecodeFailure) in
             guard let candidacy = try call.codec.decodeEtcdResign(message) else { return call.fail(Self.leaderMissing) }
+            guard !candidacy.key.isEmpty else { return call.fail(Self.keyMissing) }
             call.store.locks.release(call, candidacy.key, created: candidacy.revision, then: call.replyWithHeader)
         }
         recipe("/v3electionpb.Election/Leader") { call, message throws(Wire.DecodeFailure) in
@@ -56,6 +59,7 @@ extension EtcdServices {
     private func recipe(_ path: String, isStream: Bool = false, _ handle: @escaping Methods.Unary) {
         unary(path, isStream: isStream) { call, message throws(Wire.DecodeFailure) in
             call.dialect = .etcdLock
+            guard message.byteCount <= call.store.options.etcdLimits.requestBytes else { return call.fail(.overRequestSize) }
             try handle(call, message)
         }
     }

@@ -22,9 +22,9 @@ public struct EtcdServices {
 
     /// A call with one request. `isStream`: it has many responses.
     @inline(__always)
-    func unary(_ path: String, isStream: Bool = false, _ handle: @escaping Methods.Unary) {
-        let isForOperators = path.hasPrefix("/etcdserverpb.Maintenance/")
-        methods.unary(path, .etcd) { [streams] call, message throws(Wire.DecodeFailure) in
+    func unary(_ path: String, isStream: Bool = false, maxMessageBytes: Int? = nil, _ handle: @escaping Methods.Unary) {
+        let isForOperators = path.hasPrefix("/etcdserverpb.Maintenance/") || path.hasPrefix("/etcdserverpb.Auth/")
+        methods.unary(path, .etcd, maxMessageBytes: maxMessageBytes) { [streams] call, message throws(Wire.DecodeFailure) in
             guard streams.admit(call, isStream: isStream, alsoWhenRemoved: isForOperators) else { return }
             // etcd's Go client repeats even a write that ends with DEADLINE_EXCEEDED before its own deadline.
             if call.deadline != .never { call.exchange.expireLate(with: EtcdStatus.timedOut) }

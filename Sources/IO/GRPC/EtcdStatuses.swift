@@ -16,4 +16,13 @@ public enum EtcdStatus {
     /// A write whose outcome nobody knows.
     public static let leaderFailed = Status(.unavailable, "etcdserver: request timed out, possibly due to previous leader failure")
     public static let stopped = Status(.unavailable, "etcdserver: server stopped")
+
+    /// grpc-go refuses such a message before etcd sees it.
+    public static func messageTooLarge(_ length: Int, limit: Int) -> Status {
+        Status(.resourceExhausted, "grpc: received message larger than max (\(length) vs. \(limit))")
+    }
+
+    public static func malformed(_ detail: String) -> Status { Status(.internal, "grpc: error unmarshalling request: \(detail)") }
+
+    static func appliesTo(_ path: String) -> Bool { ["/etcdserverpb.", "/v3lockpb.", "/v3electionpb."].contains(where: path.hasPrefix) }
 }

@@ -133,6 +133,25 @@ def test_progress_is_told_on_request(store):
         expect((told.watch_id, told.header.revision, len(told.events)), (-1, revision, 0))
 
 
+@pytest.mark.parametrize("start", ["present", "history", "next", "future", "compacted"])
+def test_a_later_watch_does_not_silence_a_progress_request(store, start):
+    compacted, first, last = store.put(b"a"), store.put(b"a"), store.put(b"a")
+    store.kv.Compact(rpc.CompactionRequest(revision=first, physical=True), timeout=SECONDS)
+    revision = {"present": 0, "history": first, "next": last + 1, "future": last + 1000, "compacted": compacted}[start]
+    with Watches(store).create(key=store.prefix + b"quiet") as watches:
+        watches.next()
+        watches.progress()
+        watches.create(**store.all(), start_revision=revision)
+        earlier = []
+        while (answer := watches.next()).watch_id != -1:
+            earlier.append(answer)
+        expect(answer.header.revision, last)
+        # etcd queues its answer apart from `created`, so either may come first.
+        if earlier and not store.is_etcd:
+            expect(start in ("future", "compacted"), False)
+            expect([event.kv.mod_revision for told in earlier for event in told.events], [first, last] if start == "history" else [])
+
+
 def test_large_revisions_come_whole_or_in_fragments(store):
     large = b"x" * (1 << 20)
     for number in range(4):
@@ -308,3 +327,19 @@ def test_an_election_has_one_leader_and_observers_hear_of_each(store):
     expect(next(observed).kv.value, b"two")
     fails("UNKNOWN", "election: not leader", store.elections.Proclaim, election_pb2.ProclaimRequest(leader=won, value=b"x"))
     observed.cancel()
+
+
+def test_an_election_refuses_an_empty_key_and_a_large_value(store):
+    leader = election_pb2.LeaderKey(name=store.prefix, rev=1, lease=store.grant().ID)
+    fails("UNKNOWN", "etcdserver: key is not provided", store.elections.Resign, election_pb2.ResignRequest(leader=leader))
+    fails("UNKNOWN", "etcdserver: key is not provided", store.elections.Proclaim, election_pb2.ProclaimRequest(leader=leader))
+    large = election_pb2.CampaignRequest(name=leader.name, lease=leader.lease, value=bytes(1_600_000))
+    fails("UNKNOWN", "etcdserver: request is too large", store.elections.Campaign, large)
+
+
+@pytest.mark.parametrize(("size", "code", "text"), [
+    (1, "INTERNAL", "grpc: error unmarshalling request: "),
+    (6_000_000, "RESOURCE_EXHAUSTED", "grpc: received message larger than max (6000000 vs. ")])
+def test_a_malformed_or_huge_message_gets_the_error_of_grpc_go(store, size, code, text):
+    refused = store.channel.unary_unary("/etcdserverpb.KV/Put").future(b"\x0a" * size, timeout=SECONDS)
+    expect((refused.code().name, refused.details()[:len(text)]), (code, text))

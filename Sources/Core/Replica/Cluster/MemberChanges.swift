@@ -238,6 +238,8 @@ extension Configuration {
 extension Failure {
     static let changeNotBegun = Failure(
         .deadlineExceeded, "an earlier membership change is not committed yet: nothing was changed")
+    package static let changeInProgress = Failure(
+        .failedPrecondition, "an earlier membership change, or the first entry of this leader's term, is not committed yet: try again")
     static let changeUnknown = Failure(
         .unknown, "leadership was lost before the change was committed: it may or may not take effect", notApplied: false)
     static let newcomerRemoved = Failure(
@@ -284,11 +286,7 @@ extension Failure {
         case .notLeader: self = .notLeader
         case .transferring: self.init(.unavailable, "a leadership transfer is in progress", notApplied: true)
         case .overloaded: self = .tooManyWaiting
-        case .changeInProgress:
-            self.init(
-                .failedPrecondition,
-                "an earlier membership change, or the first entry of this leader's term, is not committed yet: try again",
-                notApplied: true)
+        case .changeInProgress: self = .changeInProgress
         case .quorumSilent(let silent): self = .lossOfQuorum(silent, of: members, "cannot be reached")
         case .quorumBehind(let behind):
             self = .lossOfQuorum(behind, of: members, "cannot write new entries (a hung or full disk, or still catching up)")
@@ -303,6 +301,6 @@ extension Failure {
             .failedPrecondition,
             "the cluster would lose its quorum: \(names) \(fault), and the other remaining voters are not a majority. Recover "
                 + "those members, or remove them first",
-            notApplied: true)
+            notApplied: true, reason: .tooFewConnected)
     }
 }

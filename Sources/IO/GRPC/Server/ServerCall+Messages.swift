@@ -78,7 +78,11 @@ extension ServerCall {
             if message != nil { serverMethod?.statistics.receivedMessages += 1 }
             return message
         } catch {
-            abort(error.status)
+            if case .tooLong(let length, _) = error, EtcdStatus.appliesTo(path) {
+                abort(EtcdStatus.messageTooLarge(length, limit: limit))
+            } else {
+                abort(error.status)
+            }
             return nil
         }
     }

@@ -81,7 +81,9 @@ extension Cluster {
             return call.fail(Failure(.failedPrecondition, "the leader runs a version without set-member: upgrade every member first"))
         }
         guard result.isOK else {
-            return call.fail(result.status, trailers: result.trailers[Metadata.notAppliedName] == "1" ? .notApplied : Metadata())
+            let notApplied = result.trailers[Metadata.notAppliedName] == "1"
+            let status = call.dialect == .native ? result.status : Status(etcd: result.status, notApplied: notApplied)
+            return call.fail(status, trailers: notApplied ? .notApplied : Metadata())
         }
         let decoded = result.decoded { (span) throws(Wire.DecodeFailure) in try call.codec.decodeChangeResponse(span) }
         guard let response = call.value(of: decoded.mapError { Failure(.unknown, $0.reason) }) else { return }

@@ -20,7 +20,7 @@ extension Cluster {
     /// The retries bridge a leadership transfer, a reconnection, or this member's lag behind the previous change.
     private func attempt(_ change: ListedChange, for call: Call, retries: Int, then: @escaping (Configuration) -> Void) {
         let retry = { [self] (failure: Failure) in
-            guard retries > 0, !call.isClosed else { return call.fail(Status(membership: Status(failure))) }
+            guard retries > 0, !call.isClosed else { return call.fail(Status(etcd: failure)) }
             OneShot(loop).start(after: .milliseconds(100)) { self.attempt(change, for: call, retries: retries - 1, then: then) }
         }
         let rules = call.store.options.membership
@@ -30,7 +30,7 @@ extension Cluster {
         call.store.authorize(call, for: .administer) { [self] in
             submit(change, for: call) { status, configuration in
                 if let configuration { return then(configuration) }
-                if status.reason == .notLeader { retry(.noLeader) } else { call.fail(Status(membership: status)) }
+                if status.reason == .notLeader { retry(.noLeader) } else { call.fail(Status(etcd: status)) }
             }
         }
     }
@@ -68,23 +68,4 @@ extension EtcdStatus {
     public static let memberNotFound = Status(.notFound, "etcdserver: member not found")
     public static let peerURLExists = Status(.failedPrecondition, "etcdserver: Peer URLs already exists")
     public static let notLearner = Status(.failedPrecondition, "etcdserver: can only promote a learner member")
-}
-
-extension Status {
-    /// The refusal of a membership change in etcd's words, where it has some.
-    init(membership status: Status) {
-        self =
-            switch status.reason {
-            case .memberMissing: EtcdStatus.memberNotFound
-            case .peerURLTaken: EtcdStatus.peerURLExists
-            case .notLearner: EtcdStatus.notLearner
-            case .learnerBehind: Status(.failedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader")
-            case .tooManyLearners: Status(.failedPrecondition, "etcdserver: too many learner members in cluster")
-            case .tooFewStarted: Status(.failedPrecondition, "etcdserver: re-configuration failed due to not enough started members")
-            case .tooFewConnected: Status(.unavailable, "etcdserver: unhealthy cluster")
-            case .noLeader: EtcdStatus.noLeader
-            default: status.code == .unknown ? EtcdStatus.leaderFailed : status
-            }
-        reason = status.reason
-    }
 }

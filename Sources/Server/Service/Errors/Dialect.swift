@@ -33,7 +33,10 @@ extension Call {
         fail(dismissal.status(in: dialect, hasToken: visit?.hasToken ?? true), trailers: dismissal.trailers)
     }
 
-    public func fail(_ failure: Wire.DecodeFailure) { fail(Status(.invalidArgument, failure.message), trailers: .notApplied) }
+    public func fail(_ failure: Wire.DecodeFailure) {
+        if dialect != .native, case .malformed = failure { return fail(EtcdStatus.malformed(failure.message), trailers: .notApplied) }
+        fail(Status(.invalidArgument, failure.message), trailers: .notApplied)
+    }
 
     public func fail(_ failed: OperationFailure, inTransaction: Bool = false) {
         guard dialect == .native else { return fail(dialect.coded(Status(etcd: failed))) }

@@ -1,13 +1,17 @@
 import Base
 import GRPC
 import Keyspace
+import Replica
 import Wire
 
 extension Status {
     /// The same in etcd's words, where it has some.
-    public init(etcd failure: Failure) {
-        self = Self.etcdStatus(of: failure) ?? Status(failure)
-        reason = failure.reason
+    public init(etcd failure: Failure) { self.init(etcd: Status(failure), notApplied: failure.notApplied) }
+
+    /// Also for the result of a call to the leader, which may have failed on the way.
+    init(etcd status: Status, notApplied: Bool = false) {
+        self = Self.etcdStatus(of: status.reason, notApplied: notApplied) ?? Self.etcdStatus(byCodeOf: status) ?? status
+        reason = status.reason
     }
 
     public init(etcd refusal: AuthRefusal) { self.init(etcd: refusal.failure) }
@@ -22,16 +26,18 @@ extension Status {
         case .noSpace: self = EtcdStatus.noSpace
         case .keyMissing: self = EtcdStatus.keyNotFound
         case .looksTooMuch, .resultTooLarge: self = EtcdStatus.requestTooLarge
-        default: self.init(failure.refusal(inTransaction: false))
+        case .wrongKind, .valueTooLarge, .mirrors, .overPrefixQuota, .tooManyQuotas, .overAllowance, .sessionExpired, .sequenceForgotten,
+            .answerForgotten:
+            self.init(etcd: failure.refusal(inTransaction: false))
         }
     }
 
-    private static func etcdStatus(of failure: Failure) -> Status? {
-        switch failure.reason {
+    private static func etcdStatus(of reason: ErrorReason, notApplied: Bool) -> Status? {
+        switch reason {
         case .noLeader, .notLeader: EtcdStatus.noLeader
         // Another member can serve these. At "no leader", etcd's Go client would end its watches for good.
-        case .removed, .unjudged: EtcdStatus.noConnection
-        case .behind: EtcdStatus.timedOut
+        case .removed, .unjudged: notApplied ? EtcdStatus.noConnection : EtcdStatus.timedOut
+        case .behind, .connectionRefused: EtcdStatus.timedOut
         case .stopping: EtcdStatus.stopped
         case .tooManyWaiting, .rateLimited, .tooManySignIns: EtcdStatus.tooManyRequests
         case .diskFull, .noSpace: EtcdStatus.noSpace
@@ -52,11 +58,36 @@ extension Status {
         case .roleMissing: Status(.failedPrecondition, "etcdserver: role name not found")
         case .roleNotGranted: Status(.failedPrecondition, "etcdserver: role is not granted to the user")
         case .permissionNotGranted: Status(.failedPrecondition, "etcdserver: permission is not granted to the role")
-        // A compaction that the leader refuses.
-        case _ where failure.code == .outOfRange: EtcdStatus.futureRevision
-        default: failure.code == .unknown ? EtcdStatus.leaderFailed : nil
+        case .memberMissing: EtcdStatus.memberNotFound
+        case .peerURLTaken: EtcdStatus.peerURLExists
+        case .notLearner: EtcdStatus.notLearner
+        case .learnerBehind: Status(.failedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader")
+        case .tooManyLearners: Status(.failedPrecondition, "etcdserver: too many learner members in cluster")
+        case .tooFewStarted: Status(.failedPrecondition, "etcdserver: re-configuration failed due to not enough started members")
+        case .tooFewConnected: Status(.unavailable, "etcdserver: unhealthy cluster")
+        // etcd has no such limits, and does not answer while it starts.
+        case .atLimit, .overPrefixQuota, .starting, .repairing, .other: nil
         }
     }
+
+    /// etcd's Go client repeats even a write after DEADLINE_EXCEEDED or CANCELLED. After etcd's timeouts it repeats only reads, and
+    /// programs take the outcome as unknown.
+    private static func etcdStatus(byCodeOf status: Status) -> Status? {
+        switch status.code {
+        case .unknown: EtcdStatus.leaderFailed
+        case .deadlineExceeded, .cancelled, .internal: EtcdStatus.timedOut
+        case .unavailable where status.reason == .other && !unavailableFeatures.contains(status.message): EtcdStatus.timedOut
+        // etcd drops such a proposal, and lets its caller time out.
+        case .failedPrecondition where status.message == Failure.changeInProgress.message: EtcdStatus.timedOut
+        // A compaction that the leader refuses.
+        case .outOfRange: EtcdStatus.futureRevision
+        default: nil
+        }
+    }
+
+    /// These states last until an operator acts, and etcd has none of them.
+    private static let unavailableFeatures = [Failure.mirrors, .needsUpgrade, .leasesUnknown, .rangesUnknown, .usersUnknown, .pastUnknown]
+        .map(\.message)
 
     /// The code that the audit trail and the metrics count. etcd has INVALID_ARGUMENT for a caller without a name and for a wrong password,
     /// and its locks and elections give their errors no code.
