@@ -282,3 +282,18 @@ def test_a_call_is_not_ended_at_its_deadline_by_the_members_clock(cluster, store
         trailers = wait_for_headers(connection, 1)
         true(time.monotonic() - began > 2.4, "it has a quarter more")
         equal(decoded(trailers)["grpc-message"], "etcdserver: request timed out")
+
+
+@pytest.mark.cluster(members=3)
+def test_a_change_of_users_that_outlasts_its_deadline_gets_an_error_of_etcd(cluster):
+    leader, followers = cluster.leader(), cluster.followers()
+    for follower in followers:
+        follower.pause()
+    try:
+        with greet(leader) as connection:
+            connection.sendall(call(1, b"/etcdserverpb.Auth/RoleAdd", field(1, b"late"), (b"grpc-timeout", b"50m")))
+            message = decoded(wait_for_headers(connection, 1))["grpc-message"]
+        true(message.startswith("etcdserver: "), message)
+    finally:
+        for follower in followers:
+            follower.resume()
