@@ -31,7 +31,7 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update && apt-get install --yes --no-install-recommends bzip2 curl
-      # For Kubernetes' servers and MinIO.
+      # For Kubernetes' servers, MinIO, tsc and Biome.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

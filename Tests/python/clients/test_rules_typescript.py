@@ -1,14 +1,18 @@
 """The scenarios of test_client_rules.py, for the TypeScript package."""
 
+import subprocess
+
 import pytest
 import test_client_rules
 from client_drivers import scenarios_for
+from rig import ROOT
 
-pytestmark = [pytest.mark.suite(slow=True, seconds=200), pytest.mark.cluster(members=1)]
+pytestmark = [pytest.mark.suite(seconds=200, needs=("tsc",), setup=("typescript",)), pytest.mark.cluster(members=1)]
 db = test_client_rules.db
 globals().update(scenarios_for("typescript", test_client_rules))
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def clients():
+    subprocess.run([ROOT / "scripts/typescript", "build"], check=True)
     return ["typescript"]

@@ -111,7 +111,7 @@ def build_for(names: list[str]) -> Build:
 
 def setup_groups(names: list[str]) -> list[str]:
     """The arguments of scripts/setup for these phases."""
-    needs_kubernetes = any(SUITES[name].needs for name in names if name in SUITES)
+    needs_kubernetes = any(set(SUITES[name].needs) - {"tsc", "biome"} for name in names if name in SUITES)
     further = sorted({group for name in names if name in SUITES for group in SUITES[name].setup})
     return ["test", *(name for name in ("lint", "patroni") if name in names), *(["kubernetes"] if needs_kubernetes else []), *further]
 

@@ -58,7 +58,8 @@ class Suite:
     def skip_reason(self) -> str | None:
         if self.needs_root and os.geteuid() != 0:
             return f"{self.path.stem} needs root"
-        path = ":".join([*(f"{ROOT}/.venv/{name}/bin" for name in ("kubernetes", "applications", "publish")), os.environ["PATH"]])
+        environments = "kubernetes", "applications", "publish", "typescript"
+        path = ":".join([*(f"{ROOT}/.venv/{name}/bin" for name in environments), os.environ["PATH"]])
         missing = ", ".join(name for name in self.needs if not shutil.which(name, path=path))
         return f"{missing} not found; install micromamba, mamba or conda, then run scripts/test again" if missing else None
 

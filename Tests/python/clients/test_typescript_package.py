@@ -1,0 +1,114 @@
+"""The TypeScript package as users install it: its calls, its types, its manual page and its example."""
+
+import json
+import re
+import shutil
+import sys
+
+import pytest
+from expect import eventually
+from manual_pages import blocks, page
+from rig import ROOT, Rig, free_address
+from tls import SecureCluster
+
+pytestmark = [pytest.mark.suite(seconds=90, needs=("tsc", "biome"), setup=("typescript",)), pytest.mark.cluster(members=1)]
+CALLS = ROOT / "Tests/typescript/calls.mjs"
+DISCOVERY = ROOT / "Examples/typescript/discovery.ts"
+TOOL = ROOT / "scripts/typescript"
+
+
+@pytest.fixture(scope="module")
+def project():
+    """A folder outside the checkout, with the tarball installed and the examples compiled against it."""
+    with Rig() as rig:
+        pack = "import pathlib, npm_package as n; pathlib.Path('p.tgz').write_bytes(n.make('1.2.3+4.05', pathlib.Path.cwd()))"
+        rig.run(sys.executable, "-c", pack, env={"PYTHONPATH": ROOT / "packaging/tools"}, status=0)
+        (rig.directory / "package.json").write_text('{"type": "module"}')
+        rig.run("npm", "install", "--offline", "--no-audit", "--cache=cache", "p.tgz", status=0)
+        for path in CALLS, DISCOVERY:
+            shutil.copy(path, rig.directory)
+        (rig.directory / "manual.ts").write_text(*blocks(page("use/typescript"), "ts"))
+        rig.run(TOOL, "tsc", "--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node", "discovery.ts", "manual.ts", status=0)
+        yield rig.directory
+
+
+def settings(cluster):
+    return {"SWIFTWATER_ENDPOINTS": ",".join(cluster.endpoints)}
+
+
+def test_biome_finds_nothing(rig):
+    rig.run(TOOL, "lint", status=0)
+
+
+def test_the_tarball_has_the_releases_version_and_no_dependencies(project):
+    installed = project / "node_modules/swiftwater"
+    assert json.loads((installed / "package.json").read_text())["version"] == "1.2.3+4.05"
+    assert (installed / "LICENSE").read_text() == (ROOT / "LICENSE").read_text()
+    assert [*project.glob("node_modules/[!.]*")] == [installed]
+
+
+@pytest.mark.parametrize("case", re.findall(r"^  async (\w+)\(\)", CALLS.read_text(), re.M))
+def test_calls(project, shared, case):
+    shared.run("node", project / CALLS.name, case, free_address(), env=settings(shared), status=0)
+
+
+def test_the_manuals_example_prints_its_comment(project, shared):
+    code = re.sub(r"127\.0\.0\.1:740\d", shared[0].endpoint, (project / "manual.js").read_text())
+    done = shared.run("node", "--input-type=module", input=code, cwd=project, status=0)
+    assert [done.stdout] == re.findall(r"// (.*\n)", code)
+
+
+def test_the_environment_gives_certificates_and_a_token(project):
+    with SecureCluster(members=1, client="root") as cluster:
+        files = dict(zip(["SWIFTWATER_CA", "SWIFTWATER_CERT", "SWIFTWATER_KEY"], cluster.cli_flags[1::2], strict=True))
+
+        def run(variables):
+            code = "import { Client } from 'swiftwater'; await new Client(undefined, { timeout: 10 }).set('k', 'v')"
+            return cluster.run("node", "--input-type=module", input=code, cwd=project, env=settings(cluster) | variables)
+
+        for words in ("user", "add", "root", "--no-password"), ("user", "grant", "root", "root"), ("auth", "enable"):
+            cluster.cli(*words)
+        assert run(files).returncode == 0
+        assert "if the member uses TLS, set ca" in run({}).stderr
+        assert "UNAUTHENTICATED" in run(files | {"SWIFTWATER_TOKEN": "stale"}).stderr
+
+
+@pytest.mark.cluster(failover=True)
+def test_a_view_is_cut_off_while_its_member_has_no_quorum(project, cluster):
+    code = "import { Client } from 'swiftwater'; const v = await new Client().view(''); setInterval(() => console.log(v.isCutOff), 50)"
+    process = cluster.spawn("view", "node", "--input-type=module", "--eval", code, cwd=project, env=settings(cluster))
+    eventually(lambda: "false" in process.log(), "the view opens")
+    cluster[1].kill()
+    cluster[2].kill()
+    eventually(lambda: process.log().endswith("true\n" * 60), "the view stays cut off")
+    cluster[1].start()
+    eventually(lambda: process.log().endswith("false\n"), "the view follows again")
+
+
+@pytest.mark.cluster(failover=True)
+def test_discovery_goes_on_through_a_frozen_leader_and_a_full_restart(project, cluster):
+    assert len(DISCOVERY.read_text().splitlines()) <= 15
+
+    def start(name):
+        return cluster.spawn(name, "node", project / "discovery.js", name, f"{name}:80", env=settings(cluster))
+
+    def agree(*instances):
+        line = " ".join(["peers:", *(f"{each.name}:80" for each in instances)])
+        for each in instances:
+            eventually(lambda each=each: each.assert_running() or re.findall("peers:.*", each.log())[-1:] == [line], line)
+
+    cluster.cli("transfer-leadership", "n1")
+    a, b = start("a"), start("b")
+    agree(a, b)
+    cluster[0].pause()
+    c = start("c")
+    agree(a, b, c)
+    b.kill()
+    agree(a, c)
+    cluster.kill()
+    cluster.start()
+    d = start("d")
+    agree(a, c, d)
+    assert c.stop() == 0
+    assert "services/web/c" not in cluster.cli("keys", "services/")
+    agree(a, d)

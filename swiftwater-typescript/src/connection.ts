@@ -1,0 +1,180 @@
+import http2 from "node:http2";
+import net from "node:net";
+import tls from "node:tls";
+import { Failure, type Retry } from "./retry.js";
+import type { Endpoint } from "./settings.js";
+import { fromJSON } from "./values.js";
+import { ignore, onAbort } from "./waiting.js";
+
+export const SIGN_IN = "/v1/auth/sign-in";
+
+// Silence is counted in ticks, so that a blocked event loop does not look like a frozen member.
+const TICK = 100;
+const PING_AFTER = 1000;
+const DEAD_AFTER = 3000;
+// A member reports progress on a watch every ten seconds.
+const WATCH_PATIENCE = 30_000;
+const LARGE_BODY = 16 << 10;
+const TLS_ERROR = /CERT|^ERR_(SSL|TLS)_|^UNABLE_TO_|^INVALID_(CA|PURPOSE)/;
+
+interface Exchange {
+  stream: http2.ClientHttp2Stream;
+  silence: number;
+  patience: number;
+  deadline: number;
+  /** A ping would wait behind this request's body. */
+  isUploading: boolean;
+}
+
+/** An HTTP/2 connection to one address. It notices when its member freezes, and keeps the process alive only while it has calls. */
+export class Connection {
+  readonly address: string;
+  /** Resolves once the member has spoken. No request is sent earlier, so a failure to connect leaves no write in doubt. */
+  readonly ready: Promise<Connection>;
+  readonly #socket: net.Socket;
+  readonly #session: http2.ClientHttp2Session;
+  readonly #exchanges = new Set<Exchange>();
+  #watchdog: NodeJS.Timeout | undefined;
+  #bytesRead = 0;
+  #silence = 0;
+  #isRetired = false;
+
+  constructor({ host: name, port, tls: secureContext }: Endpoint, host: string, closed: AbortSignal) {
+    this.address = `${net.isIPv6(host) ? `[${host}]` : host}:${port}`;
+    const servername = net.isIP(name) ? undefined : name;
+    this.#socket = secureContext ? tls.connect({ host, port, servername, secureContext, ALPNProtocols: ["h2"] }) : net.connect(port, host);
+    // The address is the authority, because a member refuses names that it does not know as its own.
+    this.#session = http2.connect(`${secureContext ? "https" : "http"}://${this.address.replace(/%.*]/, "]")}`, {
+      createConnection: () => this.#socket,
+      settings: { initialWindowSize: 1 << 20 },
+      // In megabytes. The default of 10 would refuse calls while a few large values wait.
+      maxSessionMemory: 4096,
+    });
+    const forget = onAbort(closed, () => this.destroy("the client is closed"));
+    this.#socket.on("close", forget);
+    this.ready = new Promise((resolve, reject) => {
+      const fail = (error: NodeJS.ErrnoException) => {
+        const hint = !secureContext && error.code !== "ECONNREFUSED" ? " (if the member uses TLS, set ca)" : "";
+        reject(new Failure(this.address, TLS_ERROR.test(error.code ?? "") ? "TLS" : "UNAVAILABLE", error.message.trim() + hint, true));
+      };
+      this.#socket.on("error", fail);
+      this.#session.on("error", fail);
+      this.#session.on("close", () => fail(new Error("the connection was closed")));
+      this.#session.once("remoteSettings", () => {
+        if (!this.isUsable) return;
+        this.#session.setLocalWindowSize(16 << 20);
+        this.#session.unref();
+        resolve(this);
+      });
+    });
+  }
+
+  get isUsable(): boolean {
+    return !this.#isRetired && !this.#session.closed && !this.#session.destroyed;
+  }
+
+  /** Takes no more calls, and closes after the last one. */
+  retire(): void {
+    this.#isRetired = true;
+    if (this.#exchanges.size === 0) this.destroy("the connection was closed");
+  }
+
+  destroy(why: string): void {
+    this.#session.destroy(new Error(why));
+    this.#socket.destroy();
+  }
+
+  /** Posts a body, and gives the parsed response. Without a body, it opens an event stream, and gives its text as it arrives. */
+  send<T>(path: string, body: string | undefined, token: string, retry: Retry): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const headers: http2.OutgoingHttpHeaders = { ":method": body ? "POST" : "GET", ":path": path };
+      // A member reads a stranger's sign-in only if it knows the length.
+      if (body && path === SIGN_IN) headers["content-length"] = Buffer.byteLength(body);
+      if (token) headers.authorization = `Bearer ${token}`;
+      const stream = this.#session.request(headers);
+      const isUploading = body !== undefined && body.length > LARGE_BODY;
+      const exchange = { stream, silence: 0, patience: retry.patience, deadline: retry.deadline, isUploading };
+      this.#add(exchange);
+      if (body) stream.end(body);
+      const forget = onAbort(retry.signal, () => stream.destroy(new Error("the call was aborted")));
+      let isAnswered = false;
+      let cause: Error | undefined;
+      stream.on("error", (error) => {
+        cause = error;
+      });
+      stream.on("close", () => {
+        forget();
+        this.#remove(exchange);
+        if (isAnswered) return;
+        reject(cause instanceof Failure ? cause : new Failure(this.address, "UNAVAILABLE", cause?.message ?? "the connection was lost"));
+      });
+      stream.on("response", ({ ":status": status = 0 }) => {
+        exchange.silence = 0;
+        exchange.deadline = Infinity;
+        exchange.isUploading = false;
+        stream.setEncoding("utf8");
+        if (!body && status === 200) return resolve(this.#events(exchange, retry.signal) as T);
+        let text = "";
+        stream.on("data", (chunk) => {
+          exchange.silence = 0;
+          text += chunk;
+        });
+        stream.on("end", () => {
+          isAnswered = true;
+          if (status !== 200) return reject(Failure.ofResponse(this.address, status, text));
+          try {
+            resolve(fromJSON(text));
+          } catch {
+            reject(new Failure(this.address, "UNAVAILABLE", "the response is incomplete, or is not JSON"));
+          }
+        });
+      });
+    });
+  }
+
+  /** Ends without an error however the stream breaks. The next attempt shows whether the cause is final. */
+  async *#events(exchange: Exchange, signal?: AbortSignal): AsyncGenerator<string> {
+    exchange.patience = WATCH_PATIENCE;
+    try {
+      for await (const chunk of exchange.stream) {
+        exchange.silence = 0;
+        yield chunk;
+      }
+    } catch {
+      // An error means the same as an end.
+    }
+    if (!signal?.aborted) this.retire();
+  }
+
+  #add(exchange: Exchange): void {
+    if (this.#exchanges.size === 0) this.#session.ref();
+    this.#exchanges.add(exchange);
+    this.#watchdog ??= setInterval(() => this.#review(), TICK).unref();
+  }
+
+  #remove(exchange: Exchange): void {
+    this.#exchanges.delete(exchange);
+    if (this.#exchanges.size > 0) return;
+    if (this.#isRetired) this.retire();
+    else this.#session.unref();
+  }
+
+  #review(): void {
+    const now = performance.now();
+    let isExcused = this.#exchanges.size === 0 || this.#socket.bytesRead !== this.#bytesRead;
+    for (const exchange of this.#exchanges) {
+      isExcused ||= exchange.isUploading;
+      // Unread text means that the reader is slow, not the member.
+      exchange.silence = exchange.stream.readableLength > 0 ? 0 : exchange.silence + TICK;
+      if (exchange.silence <= exchange.patience && now < exchange.deadline) continue;
+      exchange.stream.destroy(new Failure(this.address, "SILENT", "no answer in time"));
+    }
+    this.#bytesRead = this.#socket.bytesRead;
+    this.#silence = isExcused ? 0 : this.#silence + TICK;
+    if (this.#silence === PING_AFTER && !this.#session.destroyed) this.#session.ping(ignore);
+    if (this.#silence >= DEAD_AFTER) this.destroy("no answer in time");
+    if (this.#exchanges.size > 0) return;
+    clearInterval(this.#watchdog);
+    this.#watchdog = undefined;
+  }
+}

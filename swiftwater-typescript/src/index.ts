@@ -1,0 +1,13 @@
+export { Client } from "./client.js";
+export * from "./errors.js";
+export type { Lease } from "./lease.js";
+export type { Listing, RangeOptions, ReadOptions } from "./listing.js";
+export type { Lock, LockOptions } from "./lock.js";
+export type { Registration } from "./registration.js";
+export type { Settings } from "./settings.js";
+export type { Transaction, TransactionResult } from "./store.js";
+export * as txn from "./txn.js";
+export { bytes, type Data, type Entry, type Keys, type NewValue, type Value } from "./values.js";
+export type { View, ViewOptions } from "./view.js";
+export type { CallOptions } from "./waiting.js";
+export type { Change, Watch, WatchOptions } from "./watch.js";

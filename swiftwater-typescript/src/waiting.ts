@@ -1,0 +1,58 @@
+// Waits that end with a signal or at a deadline. Inside the package, times are milliseconds of `performance.now()`.
+
+import { setMaxListeners } from "node:events";
+
+export interface CallOptions {
+  /** Ends the call with the signal's reason. An aborted write may still be applied. */
+  signal?: AbortSignal | undefined;
+}
+
+export function ignore(): void {}
+
+/** Like `setTimeout`, which would fire at once after a delay of more than 24 days. */
+export function after(delay: number, action: () => void): NodeJS.Timeout {
+  return setTimeout(action, Math.max(0, Math.min(delay, 2 ** 31 - 1)));
+}
+
+/** Returns a function that removes the listener. */
+export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
+  if (signal?.aborted) listener();
+  if (!signal || signal.aborted) return ignore;
+  // Any number of calls may share a signal.
+  setMaxListeners(0, signal);
+  signal.addEventListener("abort", listener, { once: true });
+  return () => signal.removeEventListener("abort", listener);
+}
+
+/** A controller that also aborts with any of its parents. Abort it after use, so that they forget it. */
+export function childOf(...parents: (AbortSignal | undefined)[]): AbortController {
+  const child = new AbortController();
+  for (const parent of parents) {
+    const forget = onAbort(parent, () => child.abort(parent?.reason));
+    onAbort(child.signal, forget);
+  }
+  return child;
+}
+
+/** Gives the promise's result, or undefined after `limit`. */
+export function within<T>(promise: Promise<T>, limit: number, signal?: AbortSignal): Promise<T | undefined> {
+  let timer: NodeJS.Timeout;
+  let forget = ignore;
+  return new Promise<T | undefined>((resolve, reject) => {
+    timer = after(limit, () => resolve(undefined));
+    forget = onAbort(signal, () => reject(signal?.reason));
+    promise.then(resolve, reject);
+  }).finally(() => {
+    clearTimeout(timer);
+    forget();
+  });
+}
+
+export async function sleep(delay: number, signal?: AbortSignal): Promise<void> {
+  await within(new Promise(ignore), delay, signal);
+}
+
+/** A pause that doubles with each failure, to at most half a second. */
+export function backoff(failures: number): number {
+  return (4 + 4 * Math.random()) * 2 ** Math.min(failures, 6);
+}

@@ -1,0 +1,150 @@
+import { Compacted, StoreReplaced } from "./errors.js";
+import { clusterOf, type Listing, list } from "./listing.js";
+import { Retry } from "./retry.js";
+import type { Transport } from "./transport.js";
+import { bytes, type Data, decodeKey, decodeValue, type Entry, only, type Value, type WireEntry, type WireValue } from "./values.js";
+import { backoff, type CallOptions, childOf, sleep } from "./waiting.js";
+
+// The path contains the key, at three characters a byte, and a member accepts 16 KiB of headers.
+const LONGEST_KEY = 4 << 10;
+
+/** The effect of one revision on one key. */
+export interface Change {
+  key: string;
+  /** Undefined after a deletion. */
+  value: Value | undefined;
+  revision: number;
+  /** The revision that created the key; 0 after a deletion. */
+  created: number;
+  /** Needs `withPrevious`. */
+  previous?: Value | undefined;
+}
+
+export interface WatchOptions extends CallOptions {
+  fromRevision?: number;
+  /** Continues a result of `range`. */
+  after?: Listing;
+  withPrevious?: boolean;
+}
+
+/** Changes in order, each once, through failovers and outages of any length. The iteration may throw `Compacted`. */
+export interface Watch extends AsyncIterableIterator<Change> {
+  /** Ends the iteration, as leaving a `for await` loop does. */
+  close(): void;
+}
+
+/** A prefix, or one key. */
+export type Watched = Data | { key: Data };
+
+type WireChange = Omit<WireEntry, "created"> & { created?: number; previous?: WireValue };
+type Message = { revision: number; changes?: WireChange[]; compacted_revision?: number; cluster_id?: string };
+type Following = WatchOptions & { signal: AbortSignal; deadline?: number; onBreak?: () => Promise<void> };
+
+/** Parses server-sent events, as members write them. */
+async function* messages(chunks: AsyncIterable<string>): AsyncGenerator<Message> {
+  let rest = "";
+  for await (const chunk of chunks) {
+    const lines = chunk.split("\n");
+    lines[0] = rest + lines[0];
+    rest = lines.pop() as string;
+    for (const line of lines) if (line.startsWith("data:")) yield JSON.parse(line.slice(5));
+  }
+}
+
+function decodeChange({ key, value, revision, created = 0, previous }: WireChange): Change {
+  return { key: decodeKey(key), value: decodeValue(value), revision, created, previous: decodeValue(previous) };
+}
+
+/** For each message, yields the revisions that it completes. `deadline` applies until the first message. */
+export async function* revisions(transport: Transport, keys: Watched, options: Following): AsyncGenerator<Change[][], never> {
+  const { after, signal, withPrevious = false } = options;
+  const isKey = typeof keys === "object" && "key" in keys;
+  const escaped = bytes(isKey ? keys.key : keys)
+    .toString("hex")
+    .replace(/../g, "%$&");
+  if (escaped.length > 3 * LONGEST_KEY) throw new RangeError("a watched key or prefix may have at most 4 KiB: watch a shorter prefix");
+  const path = `/v1/kv/watch?${isKey ? "key" : "prefix"}=${escaped}&previous=${withPrevious}`;
+  let deadline = options.deadline ?? Infinity;
+  let clusterId = after?.clusterId;
+  // Invariant: all changes before `from` have been yielded, and no others.
+  let from = after ? after.revision + 1 : (options.fromRevision ?? 0);
+  for (let breaks = 0; ; breaks++) {
+    const chunks = await transport.call<AsyncIterable<string>>(`${path}&from=${from}`, undefined, new Retry(deadline, signal));
+    // A watch can resume only between revisions, so the parts of a large one wait here.
+    const pending = new Map<number, Change[]>();
+    for await (const message of messages(chunks)) {
+      clusterId ??= clusterOf(message);
+      if ((clusterOf(message) ?? clusterId) !== clusterId) {
+        throw new StoreReplaced("the store was wiped, restored or rebuilt: read the keys again, and start a new watch");
+      }
+      if (message.compacted_revision) {
+        throw new Compacted(`revision ${from} is compacted: read the keys again, and start a new watch`, message.compacted_revision);
+      }
+      for (const change of message.changes ?? []) {
+        const changes = pending.get(change.revision) ?? [];
+        changes.push(decodeChange(change));
+        pending.set(change.revision, changes);
+      }
+      const complete = [...pending].filter(([revision]) => revision <= message.revision);
+      for (const [revision] of complete) pending.delete(revision);
+      from = Math.max(from, message.revision + 1);
+      deadline = Infinity;
+      breaks = 0;
+      yield complete.map(([, changes]) => changes);
+    }
+    await options.onBreak?.();
+    await sleep(backoff(breaks), signal);
+  }
+}
+
+/** Resolves once the watch has begun, so that it misses no later write. */
+export async function watch(transport: Transport, keys: Watched, options: WatchOptions): Promise<Watch> {
+  const scope = childOf(options.signal, transport.closing);
+  const source = revisions(transport, keys, { ...options, signal: scope.signal, deadline: transport.retry().deadline });
+  const close = () => scope.abort();
+  const first = await source.next().catch((error) => {
+    close();
+    throw error;
+  });
+  async function* changes(): AsyncGenerator<Change> {
+    try {
+      for (let next = first; ; next = await source.next()) {
+        for (const change of next.value.flat()) {
+          scope.signal.throwIfAborted();
+          yield change;
+        }
+      }
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      if (!scope.signal.aborted) throw error;
+    } finally {
+      close();
+    }
+  }
+  const iterator = changes();
+  const finish = iterator.return.bind(iterator);
+  // A generator's own `return` would wait for a pending `next`, and would skip `finally` before the first one.
+  return Object.assign(iterator, {
+    close,
+    return: () => {
+      close();
+      return finish(undefined);
+    },
+  });
+}
+
+/** Waits through outages until a key is deleted, or fails `isSame`. */
+export async function untilGone(transport: Transport, key: Data, signal: AbortSignal, isSame = (_: Entry) => true): Promise<void> {
+  for (let failures = 0; ; failures++) {
+    const after = await list(transport, only(key), { keysOnly: true, signal }, Infinity);
+    if (!after.some(isSame)) return;
+    try {
+      for await (const batch of revisions(transport, { key }, { after, signal })) {
+        if (batch.flat().some((change) => change.value === undefined)) return;
+      }
+    } catch (error) {
+      if (!(error instanceof Compacted)) throw error;
+    }
+    await sleep(backoff(failures), signal);
+  }
+}
