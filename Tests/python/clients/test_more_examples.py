@@ -3,7 +3,7 @@
 import pytest
 from example_run import check_example
 
-pytestmark = pytest.mark.suite(slow=True, seconds=60, setup=("example-go", "example-java", "example-javascript"))
+pytestmark = pytest.mark.suite(slow=True, seconds=60, needs=("tsc",), setup=("example-go", "example-java", "example-javascript"))
 
 
 @pytest.mark.parametrize("language", ["go", "java", "javascript"])
