@@ -31,7 +31,7 @@ package struct LockTimeout: Error {
 extension Client {
     /// Waits until nobody holds `name` who came earlier, runs `body`, and gives the lock back. When the lock is lost `body` is cancelled,
     /// and a `LockLoss` is thrown once it has ended. A holder that dies keeps the others waiting for `ttl`. A waiter outlasts outages,
-    /// and queues again if it loses its place.
+    /// and queues again if one lasts for `ttl`.
     ///
     /// `value`: what `followHolder` tells others of this holder.
     public func withLock<Value: Sendable>(
@@ -57,7 +57,7 @@ extension Client {
                 }
                 await giveBack(place.lease)
                 return result
-            } catch is LockLoss where !hasEntered.load(ordering: .relaxed) && loop.now < deadline {
+            } catch LockLoss.outOfTouch where !hasEntered.load(ordering: .relaxed) && loop.now < deadline {
                 let lost = place.lease
                 // A restarted cluster renews all leases, so the old key would delay the queue.
                 do { _ = try await outlastingOutages(until: deadline) { () throws(ClientError) in try await revoke(lost.id) } } catch {
