@@ -39,7 +39,11 @@ jobs:
       - name: Prepare the container
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          apt-get update && apt-get install --yes --no-install-recommends python3
+          apt-get update && apt-get install --yes --no-install-recommends bzip2 curl python3
+      # For the TypeScript compiler.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: scripts/package
       - name: Check that the tag names the programs' version
         if: github.ref_type == 'tag'

@@ -35,7 +35,7 @@ def guest():
         base = guest_disk.debian(rig)
         with Host(rig, "private", 1).network():
             guest = Guest(rig, guest_disk.make(rig, base, packages)).start()
-            [guest.chart] = packages.glob("*.tgz")
+            [guest.chart] = packages.glob("swiftwater-*.tgz")
             yield guest
 
 

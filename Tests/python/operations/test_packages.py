@@ -18,7 +18,8 @@ from rig import ROOT, Rig, free_address, free_ports
 
 # Packing only computes, and beside the other slow suites it gets a fraction of a processor. The first test packs twice.
 PACKING_SECONDS = 900
-pytestmark = [pytest.mark.suite(slow=True, seconds=90, setup=("wheel",)), pytest.mark.timeout(2 * PACKING_SECONDS)]
+pytestmark = [pytest.mark.suite(slow=True, seconds=90, needs=("tsc",), setup=("wheel", "typescript")),
+              pytest.mark.timeout(2 * PACKING_SECONDS)]
 # What is typed, and what Tab makes of its last word.
 COMPLETIONS = [("swiftwater repl", "replace-server"), ("swiftwater --timeout 2s get --ra", "--raw"), ("swiftwater lab par", "partition"),
                ("swiftwater --user lab user pas", "passwd"), ("swiftwater lease kee", "keep-alive"), ("swiftwater --output j", "json"),
@@ -53,7 +54,7 @@ def run(packages):
 
 def test_packing_twice_gives_the_same_bytes(packages, run):
     packages.pack("second")
-    equal(run("sh", "-c", "cd second && sha256sum --check ../first/SHA256SUMS").count(": OK"), 14)
+    equal(run("sh", "-c", "cd second && sha256sum --check ../first/SHA256SUMS").count(": OK"), 16)
 
 
 def test_man_pages_render_cleanly_and_name_every_option(run):

@@ -14,7 +14,7 @@ from manual_pages import page
 from rig import ROOT, Rig, free_address
 
 # Packing only computes, and beside the other slow suites it gets a fraction of a processor.
-pytestmark = [pytest.mark.suite(slow=True, seconds=60, needs=("helm", "cosign", "syft"), setup=("publish", "wheel")),
+pytestmark = [pytest.mark.suite(slow=True, seconds=60, needs=("helm", "cosign", "syft", "tsc"), setup=("publish", "wheel", "typescript")),
               pytest.mark.timeout(1200)]
 
 
@@ -37,7 +37,7 @@ def test_every_artifact_has_a_bill_and_a_scanner_finds_the_images_libraries(rig,
     for path, bill in bills.items():
         equal(bill["metadata"]["component"]["hashes"][0]["content"], hashlib.sha256(path.read_bytes()).hexdigest())
     images = [path for path in artifacts if path.name.endswith(".oci.tar")]
-    equal((len(artifacts), len(images)), (7, 2))
+    equal((len(artifacts), len(images)), (8, 2))
     for path in images:
         scan = rig.run("syft", f"oci-archive:{path}", "-o", "json", env={"SYFT_CHECK_FOR_APP_UPDATE": "false", "HOME": rig.directory})
         report = json.loads(scan.stdout)
@@ -81,7 +81,7 @@ def test_the_published_chart_names_the_published_image_and_all_is_signed(rig, di
     equal(json.loads(http_get(f"http://{address}/v2/_catalog")[1]), {"repositories": []})
     rig.run("cosign", "generate-key-pair", cwd=rig.directory / "dist", status=0)
     rig.run(*publish, status=0, timeout=600)
-    equal(rig.run("sha256sum", "--check", "SHA256SUMS", cwd=rig.directory / "dist", status=0).stdout.count(": OK"), 16)
+    equal(rig.run("sha256sum", "--check", "SHA256SUMS", cwd=rig.directory / "dist", status=0).stdout.count(": OK"), 18)
     rendered = rig.run(helm, "template", f"oci://{address}/team/charts/swiftwater", "--plain-http", status=0).stdout
     [named] = set(re.findall(r'image: "(.*)"', rendered))
     for reference in named, f"{address}/team/swiftwater-etcd:1.2.3":
