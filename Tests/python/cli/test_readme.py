@@ -21,11 +21,11 @@ pytestmark = pytest.mark.suite(basic=True)
 
 PAGES = ["start/tutorial", "use/transactions", "use/watches", "use/history", "use/locks", "use/leases", "use/python", "use/export"]
 PYTHON_OUTPUT = {
-    "../README": "b'hello'\n",
-    "use/transactions": "b'3'\n",
-    "use/watches": "b'jobs/2' b'mop'\nb'jobs/2' None\n",
-    "use/leases": "b'10.0.0.8'\nNone\n",
-    "use/python": "b'done'\n",
+    "../README": ["b'hello'\n"],
+    "use/transactions": ["b'3'\n"],
+    "use/watches": ["b'jobs/2' b'mop'\nb'jobs/2' None\n"],
+    "use/leases": ["b'10.0.0.8'\nNone\n"],
+    "use/python": ["b'done'\n", "b'again'\n"],
 }
 # The addresses that the reader has; the tests' members listen elsewhere.
 ADDRESSES = ["127.0.0.1:7401", "127.0.0.1:7402", "127.0.0.1:7403"]
@@ -128,8 +128,8 @@ def test_the_examples_print_what_the_page_shows(cluster, name):
     """A page's examples build on each other."""
     for block in blocks(page(name), "console"):
         (check_session if block.startswith("$ swiftwater\n") else check_shell)(cluster, block)
-    for program in blocks(page(name), "python"):
-        check_python(cluster, program, PYTHON_OUTPUT[name])
+    for program, output in zip(blocks(page(name), "python"), PYTHON_OUTPUT.get(name, []), strict=True):
+        check_python(cluster, program, output)
 
 
 @pytest.mark.cluster(members=1)

@@ -184,6 +184,8 @@ def scenario(rule, **inexpressible):
         @functools.wraps(body)
         def test(clients, **fixtures):
             names = [name for name in clients if name not in inexpressible]
+            if not names:
+                pytest.skip("; ".join(inexpressible[name] for name in clients))
             barrier = threading.Barrier(len(names))
 
             def play(name):

@@ -273,11 +273,13 @@ def test_a_cancelled_wait_leaves_nothing_even_if_its_write_is_unanswered(me, clu
             relay.lose_responses_to(f"{me.name}/", times)
             waiter = client.start("lock", name=me.name, ttl=600)
             wait_for_queue(db, me.name, 2)
+            lease = max(db.range(f"{me.name}/"), key=lambda entry: entry.created).lease
             waiter.cancel()
             wait_for_queue(db, me.name, 1)
+            with pytest.raises(sw.LeaseLost):
+                db.set("orphan", "", lease=lease)
     client.hold(me.name, ttl=600).cancel()
     wait_for_queue(db, me.name, 0)
-    eventually(lambda: not cluster.json("lease", "list")["leases"], "no lease is left")
 
 
 @scenario(rule=6)
@@ -449,7 +451,8 @@ def test_an_election_is_observed_and_is_that_of_the_command_line(me, cluster, db
     assert observer.next()["value"] is None
     office = client.hold(me.name, value="library")
     assert observer.next()["value"] == "library"
-    rival = cluster.spawn(f"rival-{me.name}", cluster.binaries / "swiftwater", "--endpoints", cluster[0].endpoint, "elect", me.name, "rival")
+    program = [cluster.binaries / "swiftwater", "--endpoints", cluster[0].endpoint]
+    rival = cluster.spawn(f"rival-{me.name}", *program, "elect", me.name, "rival")
     wait_for_queue(db, me.name, 2)
     office.release()
     assert observer.next()["value"] == "rival"

@@ -5,6 +5,7 @@ import gc
 import itertools
 import os
 import threading
+import time
 import types
 
 import pytest
@@ -112,6 +113,18 @@ def test_one_process_holds_a_thousand_watches_and_a_hundred_locks_without_thread
         assert threading.active_count() <= threads + 1
 
     run(cluster, body)
+
+
+def test_a_blocked_event_loop_is_not_taken_for_a_silent_member(shared):
+    async def body(db):
+        watch = await db.watch("quiet")
+        stream, change = watch._stream, asyncio.ensure_future(anext(watch))
+        await asyncio.sleep(0.2)
+        time.sleep(3.5)
+        await asyncio.sleep(0.3)
+        assert await db.set("quiet", "") == (await change).revision and watch._stream is stream
+
+    run(shared, body)
 
 
 def test_closing_the_client_raises_in_a_call_instead_of_cancelling_its_task(cluster):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import threading
+from contextlib import suppress
 from time import monotonic
 from typing import Any
 
@@ -79,13 +80,13 @@ class Stream:
         self.connection = connection
         self._patience = patience
         self._watchdog = watchdog
-        self._since = 0.0
+        self.since = 0.0
         self._until = math.inf
 
     async def read(self, until: float = math.inf) -> Any:
         """Returns the next message, or None at the end."""
-        self._since = monotonic()
-        self._until = min(until, self._since + SILENCE_SECONDS + self._patience)
+        self.since = monotonic()
+        self._until = min(until, self.since + SILENCE_SECONDS + self._patience)
         self._watchdog.add(self)
         try:
             message = await self.connection.runtime.read(self.call)
@@ -94,11 +95,8 @@ class Stream:
         self.connection.heard_at = monotonic()
         return message
 
-    async def review(self, now: float) -> None:
-        if now > self._since + PROBE_SECONDS:
-            await self.connection.probe()
-        if now > min(self._until, max(self._since, self.connection.heard_at) + PROBE_SECONDS + self._patience):
-            self.call.cancel()
+    def is_overdue(self, now: float) -> bool:
+        return now > self._until or now - PROBE_SECONDS - self._patience > max(self.since, self.connection.heard_at)
 
 
 class Watchdog:
@@ -124,17 +122,22 @@ class Watchdog:
 
     async def _run(self) -> None:
         while True:
-            is_closed = await self._closed.wait_until(monotonic() + 0.1)
+            due = monotonic() + 0.1 + len(self._streams) / 20_000
+            is_closed = await self._closed.wait_until(due)
             with self._mutex:
                 streams = list(self._streams)
                 self._is_running = bool(streams) and not is_closed
                 if not self._is_running:
                     break
             now = monotonic()
+            for connection in {stream.connection for stream in streams if now > stream.since + PROBE_SECONDS}:
+                # A process that was busy or paused did not listen, so it cannot tell that the member was silent.
+                if now > due + 0.5:
+                    connection.heard_at = now
+                with suppress(*CLOSED_CHANNEL):
+                    await connection.probe()
             for stream in streams:
-                try:
-                    await stream.review(now)
-                except CLOSED_CHANNEL:
+                if stream.is_overdue(now):
                     stream.call.cancel()
         for stream in streams:
             stream.call.cancel()

@@ -24,8 +24,12 @@ from .v1 import kv_pb2 as kv
 if TYPE_CHECKING:
     from ._lease import Lease
 
+# It gets a connection, a timeout and the caller's identity.
+Attempt = Callable[[Connection, float, Metadata], Awaitable[T]]
 # In an outage, closing waits this long for leases to be revoked.
 CLOSE_SECONDS = 10
+# More calls at once would only wait for this process, time out, and be taken for the member's silence.
+CONCURRENT_CALLS = 256
 
 
 class Cached(Generic[T]):
@@ -68,6 +72,7 @@ class Transport:
         self._has_connected = False
         self._metadata = Cached(runtime, self._sign_in)
         self._session = Cached(runtime, self._open_session)
+        self._places = Permits(runtime, CONCURRENT_CALLS)
         self._watchdog = Watchdog(runtime, self.closed)
         self._leases: weakref.WeakSet[Lease] = weakref.WeakSet()
         self._mutex = threading.RLock()
@@ -76,7 +81,7 @@ class Transport:
         return Retry(monotonic() + self.timeout, kind, patience)
 
     async def call(self, name: str, request: Any, retry: Retry | None = None) -> Any:
-        return await self.run(lambda to, timeout, metadata: to.call(name, request, timeout, metadata), retry or self.retry())
+        return await self._run_in_turn(lambda to, timeout, metadata: to.call(name, request, timeout, metadata), retry or self.retry())
 
     async def write(self, name: str, request: Any) -> Any:
         self.check_usable()
@@ -98,7 +103,7 @@ class Transport:
         def attempt(to: Connection, _: float, metadata: Metadata) -> Awaitable[T]:
             return read(Stream(self.runtime.open_stream(to.method(name), request, metadata), to, retry.patience, self._watchdog))
 
-        return await self.run(attempt, retry)
+        return await self._run_in_turn(attempt, retry)
 
     async def collect(self, name: str, request: Any) -> list[Any]:
         """All messages of a stream. Once they flow, the timeout no longer applies."""
@@ -118,7 +123,7 @@ class Transport:
         listing.cluster_id = pages[0].cluster_id
         return listing
 
-    async def run(self, attempt: Callable[[Connection, float, Metadata], Awaitable[T]], retry: Retry, signs_in: bool = True) -> T:
+    async def run(self, attempt: Attempt[T], retry: Retry, signs_in: bool = True) -> T:
         may_sign_in_again = signs_in and self._settings.login is not None
         try:
             while True:
@@ -199,6 +204,16 @@ class Transport:
             raise Error(f"this object belongs to {owner}: get a new one from the client")
         if self.closed.is_set():
             raise Error("the client is closed")
+
+    async def _run_in_turn(self, attempt: Attempt[T], retry: Retry) -> T:
+        """Renewals of leases cannot wait, and call `run` directly."""
+        self.check_usable()
+        if not await self._places.acquire(retry.deadline):
+            raise retry.final(Unavailable(f"{CONCURRENT_CALLS} earlier calls of this client are still unanswered"))
+        try:
+            return await self.run(attempt, retry)
+        finally:
+            self._places.release()
 
     async def _open_session(self, deadline: float) -> Session:
         opened = await self.call("Cluster/OpenSession", cluster_pb2.OpenSessionRequest(), Retry(deadline))

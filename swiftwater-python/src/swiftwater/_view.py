@@ -88,6 +88,9 @@ class MirrorMapping(Mapping[bytes, Value]):
         with self._checked.mutex:
             return self._mirror.values[to_bytes(key)]
 
+    def get(self, key: Data, default: Any = None) -> Any:
+        return super().get(to_bytes(key), default)
+
     def __len__(self) -> int:
         with self._checked.mutex:
             return len(self._mirror.values)
