@@ -95,10 +95,9 @@ struct ErrorReasonTests {
         #expect(Set(ErrorReason.allCases).subtracting(Self.all.map(\.reason)) == others)
     }
 
-    /// Failures whose reason is `other`, and results of calls to the leader.
-    @Test("A failure without a reason has the error that etcd gives in its place")
-    func withoutReason() throws {
-        let late: [Failure] = [.overtaken, .callEnded, .transferTimedOut, .changeNotBegun, .changeInProgress, .noAnswerInTime]
+    @Test("A write or a change of members that cannot finish has the error that etcd gives in its place")
+    func unfinishedWrites() throws {
+        let late: [Failure] = [.overtaken, .transferTimedOut, .changeNotBegun, .changeInProgress, .noAnswerInTime]
         for failure in late + [Failure(.transferring(to: MemberID(1)), Configuration(members: []))] {
             #expect(Status(etcd: try forwarded(failure)) == Status(.unavailable, "etcdserver: request timed out"), "\(failure)")
         }

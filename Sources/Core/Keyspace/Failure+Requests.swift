@@ -57,7 +57,7 @@ extension Failure {
     public static let tooLarge = Failure(
         .resourceExhausted, "the request is larger than one log entry can be: send it in parts", reason: .requestTooLarge)
     public static let overtaken = Failure(
-        .unavailable, "the write was not applied because a new leader replaced its entry: try again")
+        .unavailable, "the write was not applied because a new leader replaced its entry: try again", reason: .behind)
     public static let transferTimedOut = Failure(
         .deadlineExceeded, "the target member did not take over in time; the leader has not changed")
 }

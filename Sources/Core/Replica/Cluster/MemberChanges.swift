@@ -238,8 +238,9 @@ extension Configuration {
 extension Failure {
     static let changeNotBegun = Failure(
         .deadlineExceeded, "an earlier membership change is not committed yet: nothing was changed")
-    package static let changeInProgress = Failure(
-        .failedPrecondition, "an earlier membership change, or the first entry of this leader's term, is not committed yet: try again")
+    static let changeInProgress = Failure(
+        .failedPrecondition, "an earlier membership change, or the first entry of this leader's term, is not committed yet: try again",
+        reason: .behind)
     static let changeUnknown = Failure(
         .unknown, "leadership was lost before the change was committed: it may or may not take effect", notApplied: false)
     static let newcomerRemoved = Failure(
@@ -284,7 +285,7 @@ extension Failure {
     init(_ refusal: Consensus.Refusal, _ members: Configuration) {
         switch refusal {
         case .notLeader: self = .notLeader
-        case .transferring: self.init(.unavailable, "a leadership transfer is in progress", notApplied: true)
+        case .transferring: self.init(.unavailable, "a leadership transfer is in progress", notApplied: true, reason: .behind)
         case .overloaded: self = .tooManyWaiting
         case .changeInProgress: self = .changeInProgress
         case .quorumSilent(let silent): self = .lossOfQuorum(silent, of: members, "cannot be reached")

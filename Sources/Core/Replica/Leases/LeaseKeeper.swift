@@ -168,5 +168,5 @@ struct LeaseKeeper: ~Copyable {
 
 extension Failure {
     fileprivate static let renewalUnlogged = Failure(
-        .unavailable, "this late renewal must be logged, and the cluster cannot write now: try again")
+        .unavailable, "this late renewal must be logged, and the cluster cannot write now: try again", reason: .behind)
 }

@@ -1,7 +1,6 @@
 import Base
 import GRPC
 import Keyspace
-import Replica
 import Wire
 
 extension Status {
@@ -10,7 +9,8 @@ extension Status {
 
     /// Also for the result of a call to the leader, which may have failed on the way.
     init(etcd status: Status, notApplied: Bool = false) {
-        self = Self.etcdStatus(of: status.reason, notApplied: notApplied) ?? Self.etcdStatus(byCodeOf: status) ?? status
+        let byReason = Self.etcdStatus(of: status.reason, notApplied: notApplied)
+        self = byReason ?? Self.etcdStatus(of: status.code, notApplied: notApplied) ?? status
         reason = status.reason
     }
 
@@ -26,8 +26,8 @@ extension Status {
         case .noSpace: self = EtcdStatus.noSpace
         case .keyMissing: self = EtcdStatus.keyNotFound
         case .looksTooMuch, .resultTooLarge: self = EtcdStatus.requestTooLarge
-        case .wrongKind, .valueTooLarge, .mirrors, .overPrefixQuota, .tooManyQuotas, .overAllowance, .sessionExpired, .sequenceForgotten,
-            .answerForgotten:
+        case .overAllowance: self = EtcdStatus.timedOut
+        case .wrongKind, .valueTooLarge, .mirrors, .overPrefixQuota, .tooManyQuotas, .sessionExpired, .sequenceForgotten, .answerForgotten:
             self.init(etcd: failure.refusal(inTransaction: false))
         }
     }
@@ -72,22 +72,17 @@ extension Status {
 
     /// etcd's Go client repeats even a write after DEADLINE_EXCEEDED or CANCELLED. After etcd's timeouts it repeats only reads, and
     /// programs take the outcome as unknown.
-    private static func etcdStatus(byCodeOf status: Status) -> Status? {
-        switch status.code {
+    private static func etcdStatus(of code: StatusCode, notApplied: Bool) -> Status? {
+        switch code {
         case .unknown: EtcdStatus.leaderFailed
         case .deadlineExceeded, .cancelled, .internal: EtcdStatus.timedOut
-        case .unavailable where status.reason == .other && !unavailableFeatures.contains(status.message): EtcdStatus.timedOut
-        // etcd drops such a proposal, and lets its caller time out.
-        case .failedPrecondition where status.message == Failure.changeInProgress.message: EtcdStatus.timedOut
+        // The other refusals name a state that etcd lacks, such as a mirroring store or an unfinished upgrade.
+        case .unavailable where !notApplied: EtcdStatus.timedOut
         // A compaction that the leader refuses.
         case .outOfRange: EtcdStatus.futureRevision
         default: nil
         }
     }
-
-    /// These states last until an operator acts, and etcd has none of them.
-    private static let unavailableFeatures = [Failure.mirrors, .needsUpgrade, .leasesUnknown, .rangesUnknown, .usersUnknown, .pastUnknown]
-        .map(\.message)
 
     /// The code that the audit trail and the metrics count. etcd has INVALID_ARGUMENT for a caller without a name and for a wrong password,
     /// and its locks and elections give their errors no code.
