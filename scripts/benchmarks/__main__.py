@@ -29,6 +29,7 @@ from . import (
     threads,
     tls,
     turn_cost,
+    typescript_client,
     watch,
 )
 from .rig.base import ROOT, Failure, note
@@ -38,7 +39,7 @@ BENCHMARKS = {
     "apiserver": apiserver, "kubernetes": kubernetes, "load": load, "size": size, "threads": threads,
     "requests": requests, "reads": reads, "json": json_api, "tls": tls, "watch": watch, "history": history, "big-state": big_state,
     "pages": pages, "archive": archive, "hot-functions": hot_functions, "sick-member": sick_member, "turn-cost": turn_cost,
-    "clients": clients, "python": python_client, "breadth": breadth, "many-watches": many_watches,
+    "clients": clients, "python": python_client, "typescript": typescript_client, "breadth": breadth, "many-watches": many_watches,
 }
 # Programs of Tests/python, which use the fault injection of the test suites.
 FAULT_TESTS = {
