@@ -4,6 +4,7 @@ import signal
 import subprocess
 import sys
 import textwrap
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import httpx
@@ -121,6 +122,20 @@ def test_a_signal_handler_may_close_the_client_during_a_call(cluster):
         except swiftwater.Error as error:
             print(error)
     """) == ["the client is closed"]
+
+
+@pytest.mark.cluster(failover=True)
+def test_a_view_stays_cut_off_at_a_member_without_a_quorum(cluster):
+    view = cluster.enter_context(sw.Client(cluster[0].endpoint)).view("")
+    cluster.kill()
+    eventually(lambda: view.is_cut_off, "the view notices")
+    cluster[0].start()
+    # This member accepts watches, but cannot know of newer writes.
+    for _ in range(30):
+        time.sleep(0.1)
+        assert view.is_cut_off
+    cluster.start()
+    eventually(lambda: not view.is_cut_off, "the view is current")
 
 
 def through_faults(cluster):

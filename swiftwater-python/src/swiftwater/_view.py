@@ -65,6 +65,7 @@ class Mirror:
             self.values = values
             self.revision = listing.revision
         self._watch = watch_after(self._transport, listing, kv.WatchRequest(prefix=self._prefix))
+        self._watch._quorum_check = kv.RangeRequest(prefix=self._prefix, limit=1, keys_only=True)
         return True
 
     async def _follow(self, watch: Watch) -> bool:

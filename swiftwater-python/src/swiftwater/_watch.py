@@ -33,6 +33,8 @@ class Watch(Handle):
         self._partial: deque[Change] = deque()
         self._stream: Stream | None = None
         self._is_broken = False
+        # A linearizable read that must succeed after each break. A member without a quorum accepts watches, but has no news.
+        self._quorum_check: kv.RangeRequest | None = None
         self._is_closed = False
         self._turn = Permits(transport.runtime)
         self._retry = Retry(until)
@@ -108,6 +110,8 @@ class Watch(Handle):
     async def _advance(self) -> None:
         stream = self._stream
         if stream is None:
+            if self._is_broken and self._quorum_check:
+                await self._transport.range(self._quorum_check)
             self._retry.deadline = min(self._until, monotonic() + self._transport.timeout)
             await self._connect()
             return
