@@ -127,10 +127,10 @@ def test_a_signal_handler_may_close_the_client_during_a_call(cluster):
 @pytest.mark.cluster(failover=True)
 def test_a_view_stays_cut_off_at_a_member_without_a_quorum(cluster):
     view = cluster.enter_context(sw.Client(cluster[0].endpoint)).view("")
-    cluster.kill()
-    eventually(lambda: view.is_cut_off, "the view notices")
-    cluster[0].start()
-    # This member accepts watches, but cannot know of newer writes.
+    for member in cluster.members[1:]:
+        member.kill()
+    eventually(lambda: view.is_cut_off, "the view notices", 30)
+    # The member accepts watches, but cannot know of newer writes.
     for _ in range(30):
         time.sleep(0.1)
         assert view.is_cut_off
