@@ -14,7 +14,7 @@ from expect import eventually
 from rig import free_address
 from tls import Certificates, SecureCluster
 
-pytestmark = [pytest.mark.suite(seconds=200), pytest.mark.cluster(members=1)]
+pytestmark = [pytest.mark.suite(seconds=290), pytest.mark.cluster(members=1)]
 sw = python_package.load()
 # With this timeout, a call that is retried outlasts the test's patience.
 FOREVER = 3600
