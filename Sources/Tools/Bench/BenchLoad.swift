@@ -46,6 +46,8 @@ final class BenchLoad: @unchecked Sendable {
         var at: Instant
         /// How often its client had gone on by then.
         var moves: UInt64
+        /// Operations in its transaction. Nil: a plain Get or Set.
+        var batch: Int?
     }
 
     private enum Phase {
@@ -56,6 +58,7 @@ final class BenchLoad: @unchecked Sendable {
 
     private static let getPath = MethodPath(Wire.Path.kvGet)
     private static let setPath = MethodPath(Wire.Path.kvSet)
+    private static let transactPath = MethodPath(Wire.Path.kvTransact)
 
     init(loop: Loop, settings: BenchSettings, number: Int) {
         self.loop = loop
@@ -119,6 +122,7 @@ final class BenchLoad: @unchecked Sendable {
     private var channelOptions: ChannelOptions {
         var options = ChannelOptions()
         options.token = settings.token
+        options.maxMessageBytes = ClientOptions().maxMessageBytes
         if let store = settings.credentials { options.credentials = { store.current } }
         return options
     }
@@ -205,7 +209,7 @@ final class BenchLoad: @unchecked Sendable {
             guard now < end else { return retire() }
             let key = Int(random.next(below: UInt64(settings.keys)))
             let isRead = settings.reads > 0 && Double(random.next() >> 11) * 0x1p-53 < settings.reads
-            put(Sent(place: place, key: key, isRead: isRead, at: now, moves: 0))
+            put(Sent(place: place, key: key, isRead: isRead, at: now, moves: 0, batch: settings.batch))
         }
     }
 
@@ -217,17 +221,23 @@ final class BenchLoad: @unchecked Sendable {
     private func put(_ request: Sent) {
         var request = request
         request.moves = homes[request.place].moves
-        let key = BenchSettings.key(UInt64(request.key))
+        let path: MethodPath
         let message: Bytes
-        if request.isRead {
-            message = codec.encodeRequest(.get(key: key), consistency: settings.consistency)
+        if let batch = request.batch {
+            let operations = settings.keyNumbers(from: request.key, count: batch).map { operation(on: $0, isRead: request.isRead) }
+            path = Self.transactPath
+            message = codec.encodeRequest(.transact(Transaction(operations)))
         } else {
-            message = codec.encodeRequest(.set(key: key, value: values[Int(random.next(below: UInt64(values.count)))]))
+            path = request.isRead ? Self.getPath : Self.setPath
+            message = codec.encodeRequest(operation(on: request.key, isRead: request.isRead), consistency: settings.consistency)
         }
         let sent = request
-        channel(of: request.place).unary(
-            request.isRead ? Self.getPath : Self.setPath, message: message, timeout: settings.timeout
-        ) { [unowned self] result in ended(sent, result) }
+        channel(of: request.place).unary(path, message: message, timeout: settings.timeout) { [unowned self] result in ended(sent, result) }
+    }
+
+    private func operation(on keyNumber: Int, isRead: Bool) -> Operation {
+        let key = BenchSettings.key(UInt64(keyNumber))
+        return isRead ? .get(key: key) : .set(key: key, value: values[Int(random.next(below: UInt64(values.count)))])
     }
 
     private func ended(_ request: Sent, _ result: UnaryResult) {
@@ -243,7 +253,7 @@ final class BenchLoad: @unchecked Sendable {
         if case .filling(let next, let step, _) = phase {
             phase = .filling(next: next, step: step, lastSuccess: now)
         } else {
-            statistics.record(isRead: request.isRead, now - request.at, second: second(of: now))
+            statistics.record(isRead: request.isRead, now - request.at, second: second(of: now), operations: UInt64(request.batch ?? 1))
             if let watcher, !request.isRead { watcher.heard(answer: result.message, at: now) }
         }
         send(request.place)

@@ -30,9 +30,10 @@ struct BenchReport: Sendable {
     private var lines: [String] {
         var lines = ["\(settings.summary), \(Durations.fixed(seconds, places: 1)) s", ""]
         if statistics.succeeded > 0 {
+            let unit = settings.batch == nil ? "OPS" : "KEYS"
             var table = TextTable(
-                [("", .left), ("OPS/S", .right), ("SLOWEST SECOND", .right)]
-                    + Self.percentiles.map { ($0.name, .right) } + [("MAX", .right), ("OPS", .right)])
+                [("", .left), ("\(unit)/S", .right), ("SLOWEST SECOND", .right)]
+                    + Self.percentiles.map { ($0.name, .right) } + [("MAX", .right), (unit, .right)])
             for (name, kind) in rows {
                 let rate = kind.rate(seconds: seconds)
                 table.add(
@@ -41,6 +42,7 @@ struct BenchReport: Sendable {
                         + [Durations.text(kind.longest), grouped(kind.count)])
             }
             lines += table.lines
+            if settings.batch != nil { lines += ["", "Rates count keys. Latencies, retries and errors are those of whole transactions."] }
         } else {
             lines.append("No operation succeeded.")
         }
@@ -60,6 +62,7 @@ struct BenchReport: Sendable {
         func kind(_ kind: BenchStatistics.Kind) -> JSONText { Self.json(kind, seconds: seconds) }
         return .of([
             ("clients", settings.clients), ("inflight", settings.inflight), ("value_size", settings.valueSize),
+            ("batch", settings.batch ?? 1),
             ("keys", settings.keys), ("read_share", settings.reads), ("seconds", Self.rounded(seconds)), ("connected", connected),
             ("ops_per_second", Self.rounded(statistics.all.rate(seconds: seconds))),
             ("slowest_second", statistics.all.slowestSecond(seconds: seconds)), ("reads", kind(statistics.reads)),

@@ -17,11 +17,11 @@ struct BenchStatistics: Sendable {
         /// Operations that succeeded in each second of the run.
         var perSecond: [UInt64] = []
 
-        mutating func record(_ latency: Interval, second: Int) {
-            latencies.record(min(latency.nanoseconds, BenchStatistics.longest.nanoseconds))
+        mutating func record(_ latency: Interval, second: Int, operations: UInt64 = 1) {
+            latencies.record(min(latency.nanoseconds, BenchStatistics.longest.nanoseconds), count: operations)
             guard second >= 0, second < BenchStatistics.seconds else { return }
             while perSecond.count <= second { perSecond.append(0) }
-            perSecond[second] += 1
+            perSecond[second] += operations
         }
 
         mutating func add(_ other: Kind) {
@@ -42,8 +42,13 @@ struct BenchStatistics: Sendable {
     /// By what went wrong.
     private(set) var errors: [String: UInt64] = [:]
 
-    mutating func record(isRead: Bool, _ latency: Interval, second: Int) {
-        if isRead { reads.record(latency, second: second) } else { writes.record(latency, second: second) }
+    /// Each operation of a batch counts, with the latency of the whole transaction.
+    mutating func record(isRead: Bool, _ latency: Interval, second: Int, operations: UInt64 = 1) {
+        if isRead {
+            reads.record(latency, second: second, operations: operations)
+        } else {
+            writes.record(latency, second: second, operations: operations)
+        }
     }
 
     mutating func record(error: String, count: UInt64 = 1) {
