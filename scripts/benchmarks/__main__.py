@@ -14,6 +14,7 @@ from . import (
     big_state,
     breadth,
     clients,
+    distance,
     history,
     hot_functions,
     json_api,
@@ -21,6 +22,7 @@ from . import (
     load,
     many_watches,
     pages,
+    peers,
     python_client,
     reads,
     requests,
@@ -40,6 +42,7 @@ BENCHMARKS = {
     "requests": requests, "reads": reads, "json": json_api, "tls": tls, "watch": watch, "history": history, "big-state": big_state,
     "pages": pages, "archive": archive, "hot-functions": hot_functions, "sick-member": sick_member, "turn-cost": turn_cost,
     "clients": clients, "python": python_client, "typescript": typescript_client, "breadth": breadth, "many-watches": many_watches,
+    "peers": peers, "distance": distance,
 }
 # Programs of Tests/python, which use the fault injection of the test suites.
 FAULT_TESTS = {

@@ -2,10 +2,13 @@
 
 import json
 import os
+import signal
+import socket
 import tempfile
 from pathlib import Path
 
 import pytest
+import suites
 from rig import ROOT
 
 
@@ -50,3 +53,41 @@ def test_many_watches_survive_their_member(rig, directory):
     done = rig.run(ROOT / "scripts/bench", "many-watches", "--programs", rig.binaries, "--data-dir", directory, "--watches", "20000",
                    "--connections", "20", status=0, timeout=280)
     assert "p99 of other writes" in done.stdout
+
+
+def test_peers_measures_every_load_on_swiftwater(rig, directory):
+    """Valkey and ZooKeeper are left out, so that nothing is downloaded."""
+    done = rig.run(ROOT / "scripts/bench", "peers", "--programs", rig.binaries, "--data-dir", directory, "--stores", "swiftwater",
+                   "--seconds", "0.1", "--rounds", "1", "--json", directory / "results.json", status=0, timeout=280)
+    assert "| Synced on a majority; survives a failover | Linearizable |" in done.stdout
+    table = json.loads((directory / "results.json").read_text())["table"]["swiftwater"]
+    assert len(table) == 6 and all(row["cpu_us"] > 0 for row in table.values())
+    assert os.listdir(directory) == ["results.json"]
+
+
+def test_distance_delays_the_members_of_both_stores(rig, directory):
+    if not suites.can_isolate() or not os.access("/dev/net/tun", os.R_OK | os.W_OK):
+        pytest.skip("delaying packets needs namespaces and /dev/net/tun")
+    rig.run(ROOT / "scripts/bench", "distance", "--programs", rig.binaries, "--data-dir", directory, "--round-trips", "20",
+            "--seconds", "0.05", "--snapshot-mb", "0", "--json", directory / "results.json", status=0, timeout=280)
+    table = json.loads((directory / "results.json").read_text())["table"]["20"]
+    for store in ("etcd", "swiftwater"):
+        assert len(table[store]) == 10
+        # No machine is fast enough to commit in less than a round trip, unless the members bypass the link.
+        assert table[store]["Put, 1 writer"] >= 20
+
+
+@pytest.mark.parametrize(("reply", "status"), [(b":1\n", 0), (b":2\n", 0), (b"-1\n", 1)])
+def test_the_client_for_peers_checks_responses_against_its_pattern(rig, directory, reply, status):
+    for name, content in {"greeting": b"", "requests": b"?", "response": b":0\n", "mask": b"\xff\0\xff"}.items():
+        (directory / name).write_bytes(content)
+    rig.run("cc", "-o", directory / "replay", ROOT / "scripts/benchmarks/rig/replay.c", status=0)
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        client = rig.spawn("replay", directory / "replay", directory, server.getsockname()[1], 1, 1, 0, 1, 0).child
+        os.waitid(os.P_PID, client.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        client.send_signal(signal.SIGCONT)
+        server.settimeout(60)
+        with server.accept()[0] as connection:
+            assert connection.recv(1) == b"?"
+            connection.sendall(reply)
+            assert client.wait(60) == status

@@ -1,6 +1,7 @@
 """Child processes, and what the kernel counts for them."""
 
 import contextlib
+import os
 import re
 import subprocess
 import threading
@@ -49,6 +50,10 @@ class Process:
         text = self.output.read_text()
         require(status == 0, f"{self.exit_message()} {text[-2000:]}")
         return text
+
+    def wait_until_stopped(self) -> None:
+        """Also returns if the process exits."""
+        os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def kill(self) -> None:
         self.was_killed = True

@@ -59,6 +59,13 @@ class Rig:
     def cli(self, command: str, *words: object, output: Path | None = None) -> Process:
         return self.spawn(command, [self.programs / "swiftwater", command, *words], output)
 
+    def compile(self, name: str) -> Path:
+        """The program of a C file in this folder."""
+        program = self.data / name
+        if not program.exists():
+            self.spawn("cc", ["cc", "-O3", "-o", program, Path(__file__).with_name(f"{name}.c")]).result()
+        return program
+
     def free_address(self) -> str:
         for port in itertools.islice(self.ports, 1000):
             with socket.socket() as probe, contextlib.suppress(OSError):
