@@ -32,6 +32,26 @@ struct SpanTreeTests {
         }
     }
 
+    @Test("A copy keeps its spans while the original changes")
+    func copies() {
+        func span(_ number: UInt64) -> SpanTree.Span {
+            SpanTree.Span(start: Bytes(utf8: "\(1_000 + number)"), end: Bytes(utf8: "\(1_000 + number)z"), number: number)
+        }
+        var tree = SpanTree()
+        var copies: [(tree: SpanTree, numbers: Set<UInt64>)] = []
+        var numbers = Set<UInt64>()
+        var random = SplitMix64(seed: 11)
+        for _ in 0..<500 {
+            let number = random.next(below: 100)
+            if numbers.contains(number) { tree.remove(span(number)) } else { tree.insert(span(number)) }
+            numbers.formSymmetricDifference([number])
+            copies.append((tree, numbers))
+        }
+        for copy in copies {
+            #expect((0..<100).flatMap { found(span($0).start, in: copy.tree).numbers } == copy.numbers.sorted())
+        }
+    }
+
     @Test("Spans that do not hold a key cost it next to nothing, in whichever order they came", arguments: [1, 9_999, 6_181])
     func balanced(step: UInt64) {
         var tree = SpanTree()

@@ -53,6 +53,35 @@ struct WatchWorkTests {
         #expect(32_000...34_000 ~= hall.watchers.watchers.changesRead)
     }
 
+    @Test("A burst of new watches needs no pass when writes follow, and each watch still gets one first message")
+    func burstBeforeWrites() throws {
+        var hall = try Hall()
+        hall.turn(.begin(0, Self.range(0), from: 2))
+        hall.turn(all: (1...5_000).map { .begin(WatchID($0), Self.range($0), from: 2) })
+        #expect(hall.watchers.unsyncedCount == 0)
+        hall.turn(.end(4_999), .busy(4_998))
+        for number in 0..<5 as Range<UInt64> {
+            try hall.set(Self.key(5_000 - 10 * number).appending("/x"))
+            hall.turn()
+        }
+        hall.settle()
+        #expect(hall.watchers.watchers.changesRead == 5 && hall.news.flatMap(\.changes).count == 5)
+        #expect(hall.last(4_998) == nil)
+        hall.turn(.ready(4_998))
+        hall.settle()
+        let heard = hall.news.flatMap(\.watchers)
+        #expect(heard.count == 5_000 && Set(heard).count == 5_000 && !heard.contains(4_999))
+    }
+
+    @Test("A burst of new watches does not delay another client's first message")
+    func burstBesideClient() throws {
+        var hall = try Hall()
+        hall.turn(.begin(0, Self.range(0), from: 2))
+        hall.turn(all: (1...5_000).map { .begin(WatchID($0), Self.range($0), from: 2) })
+        hall.turn(.begin(5_001, Self.range(0), from: 2, WatchOptions(client: Flow(tenant: 7, connection: 7))))
+        #expect(hall.last(5_001)?.revision == 1 && hall.last(5_000) == nil)
+    }
+
     @Test("A watch of one key reads only that key's versions")
     func resumingKeys() throws {
         var hall = try hallWithHistory()

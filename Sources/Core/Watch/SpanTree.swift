@@ -25,9 +25,9 @@ struct SpanTree: Sendable {
 
     var isEmpty: Bool { root == nil }
 
-    mutating func insert(_ span: Span) { root = root.inserting(span) }
+    mutating func insert(_ span: Span) { root.insert(span) }
 
-    mutating func remove(_ span: Span) { root = root.removing(span) }
+    mutating func remove(_ span: Span) { root.remove(span) }
 
     /// Of a span with these bounds.
     func number(from start: Bytes, before end: Bytes?) -> UInt64? {
@@ -44,60 +44,99 @@ struct SpanTree: Sendable {
     func find(_ key: UnsafeRawBufferPointer, _ found: (UInt64) -> Void) -> Int { root.find(key, found) }
 }
 
-private final class Branch: Sendable {
-    let left: Branch?
-    let span: SpanTree.Span
-    let right: Branch?
-    let height: Int
+/// Invariant: a branch is changed only after `unshared` has returned it, so a copy of the tree never sees the change.
+private final class Branch: @unchecked Sendable {
+    var left: Branch?
+    var span: SpanTree.Span
+    var right: Branch?
+    private(set) var height = 1
     /// Of this span and all below it.
-    let lastEnd: Bytes?
+    private(set) var lastEnd: Bytes?
 
     init(_ left: Branch?, _ span: SpanTree.Span, _ right: Branch?) {
-        (self.left, self.span, self.right) = (left, span, right)
-        height = 1 + max(left.height, right.height)
-        func later(_ end: Bytes?, _ child: Branch?) -> Bytes? {
-            guard let child else { return end }
-            guard let end, let other = child.lastEnd else { return nil }
-            return max(end, other)
-        }
-        lastEnd = later(later(span.end, left), right)
-    }
-
-    /// The heights of `left` and `right` may differ by two.
-    static func balanced(_ left: Branch?, _ span: SpanTree.Span, _ right: Branch?) -> Branch {
-        if let left, left.height > right.height + 1 {
-            guard let inner = left.right, inner.height > left.left.height else {
-                return Branch(left.left, left.span, Branch(left.right, span, right))
-            }
-            return Branch(Branch(left.left, left.span, inner.left), inner.span, Branch(inner.right, span, right))
-        }
-        if let right, right.height > left.height + 1 {
-            guard let inner = right.left, inner.height > right.right.height else {
-                return Branch(Branch(left, span, right.left), right.span, right.right)
-            }
-            return Branch(Branch(left, span, inner.left), inner.span, Branch(inner.right, right.span, right.right))
-        }
-        return Branch(left, span, right)
+        self.left = left
+        self.span = span
+        self.right = right
+        refresh()
     }
 
     var first: SpanTree.Span { left?.first ?? span }
+
+    func extend(to end: Bytes?) {
+        if lastEnd != nil, end == nil || lastEnd! < end! { lastEnd = end }
+    }
+
+    /// Computes `height` and `lastEnd` from the children.
+    func refresh() {
+        height = 1 + max(left.height, right.height)
+        lastEnd = span.end
+        if let left { extend(to: left.lastEnd) }
+        if let right { extend(to: right.lastEnd) }
+    }
+
+    /// Returns the branch that takes this one's place. The heights of `left` and `right` may differ by two.
+    func balanced() -> Branch {
+        let lean = left.height - right.height
+        if lean > 1, let child = left.unshared() {
+            return rotateRight(child.right.height > child.left.height ? child.rotateLeft(child.right.unshared()!) : child)
+        }
+        if lean < -1, let child = right.unshared() {
+            return rotateLeft(child.left.height > child.right.height ? child.rotateRight(child.left.unshared()!) : child)
+        }
+        height = 1 + max(left.height, right.height)
+        return self
+    }
+
+    /// Puts `child`, the top of the left side, above this branch.
+    private func rotateRight(_ child: Branch) -> Branch {
+        left = exchange(&child.right, with: self)
+        refresh()
+        child.refresh()
+        return child
+    }
+
+    private func rotateLeft(_ child: Branch) -> Branch {
+        right = exchange(&child.left, with: self)
+        refresh()
+        child.refresh()
+        return child
+    }
 }
 
 extension Branch? {
     fileprivate var height: Int { self?.height ?? 0 }
 
-    fileprivate func inserting(_ span: SpanTree.Span) -> Branch {
-        guard let self else { return Branch(nil, span, nil) }
-        if span.precedes(self.span) { return .balanced(self.left.inserting(span), self.span, self.right) }
-        return .balanced(self.left, self.span, self.right.inserting(span))
+    /// Copies the branch first if another tree has it too.
+    fileprivate mutating func unshared() -> Branch? {
+        if !isKnownUniquelyReferenced(&self), let shared = self { self = Branch(shared.left, shared.span, shared.right) }
+        return self
     }
 
-    fileprivate func removing(_ span: SpanTree.Span) -> Branch? {
-        guard let self else { return nil }
-        if span.precedes(self.span) { return .balanced(self.left.removing(span), self.span, self.right) }
-        if self.span.precedes(span) { return .balanced(self.left, self.span, self.right.removing(span)) }
-        guard let next = self.right?.first else { return self.left }
-        return .balanced(self.left, next, self.right.removing(next))
+    fileprivate mutating func insert(_ span: SpanTree.Span) {
+        guard let branch = unshared() else {
+            self = Branch(nil, span, nil)
+            return
+        }
+        branch.extend(to: span.end)
+        if span.precedes(branch.span) { branch.left.insert(span) } else { branch.right.insert(span) }
+        self = branch.balanced()
+    }
+
+    fileprivate mutating func remove(_ span: SpanTree.Span) {
+        guard let branch = unshared() else { return }
+        if span.precedes(branch.span) {
+            branch.left.remove(span)
+        } else if branch.span.precedes(span) {
+            branch.right.remove(span)
+        } else if let next = branch.right?.first {
+            branch.span = next
+            branch.right.remove(next)
+        } else {
+            self = branch.left
+            return
+        }
+        branch.refresh()
+        self = branch.balanced()
     }
 
     fileprivate func find(_ key: UnsafeRawBufferPointer, _ found: (UInt64) -> Void) -> Int {

@@ -18,10 +18,16 @@ extension Watchers {
             }
         }
         if let number = passes.beginTurn(now: now) {
-            let earlier = news.count
             advancePass(number, keyspace, now: now, into: &news)
             passes.endTurn(of: number, now: now)
-            if !newcomers.isEmpty { for found in news[earlier...] { for id in found.watchers { table[id].isNew = false } } }
+        }
+        let hasNewcomers = !newcomers.isEmpty || !unreported.isEmpty
+        if hasNewcomers { for found in news { for id in found.watchers { table[id].isNew = false } } }
+        budget = WatchBudget(limits)
+        while budget.isLeft, let id = unreported.popFirst() {
+            budget.spendOnMove()
+            // A watcher that has left the synced group gets its report when it comes through the queue.
+            if table[id].place == .synced { newcomers.append(id) }
         }
         // Every watcher hears something at once, which tells its client where it begins.
         for id in newcomers where exchange(&table[id].isNew, with: false) { news.report(progress(ofPlaced: id), to: id) }

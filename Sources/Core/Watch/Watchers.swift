@@ -10,6 +10,8 @@ struct Watchers: Sendable {
     let limits: WatchLimits
     var table = WatcherTable()
     var synced = WatcherGroup()
+    /// Watchers that were synced from their start, and wait for their first report.
+    var unreported = WatchQueue()
 
     /// Unsynced watchers, in the order of their clients' turns.
     var queue = WatchQueue()
@@ -37,7 +39,7 @@ struct Watchers: Sendable {
     /// Whether another turn would have work at once.
     var hasMore: Bool {
         let isCatchingUp = !queue.isEmpty || passes.hasRunning
-        let hasChores = dismissal.isRunning || large.isReleasing
+        let hasChores = dismissal.isRunning || large.isReleasing || !unreported.isEmpty
         return !outbox.isEmpty || synced.isBehind(applied) || isCatchingUp || hasChores
     }
 
@@ -58,7 +60,7 @@ struct Watchers: Sendable {
             let first = max(from, 2) + (limits.sabotage == .watchMissesFirst ? 1 : 0)
             table.insert(Watcher(id, request, after: first - 1, options))
             if let interval = options.progressInterval { reports.add(id, every: interval, now: now) }
-            enqueue(id)
+            admit(id)
         case .busy(let id): hold(id, .busy)
         case .ready(let id): release(id, .busy)
         case .pause(let id, let from): rewind(id, to: from)
@@ -99,10 +101,19 @@ struct Watchers: Sendable {
         finish(id)
         outbox.forget(id)
         reports.remove(id)
+        unreported.remove(id)
         table.remove(id)
     }
 
     // MARK: Places
+
+    /// A new watcher at the current revision is synced at once. In the queue, the next write would leave it behind and cost it a pass.
+    private mutating func admit(_ id: WatchID) {
+        guard table[id].revision == applied, synced.cursor.revision == applied else { return enqueue(id) }
+        table.move(id, to: .synced)
+        synced.add(id, &table)
+        unreported.append(id, of: table[id].client)
+    }
 
     mutating func enqueue(_ id: WatchID) {
         table.move(id, to: .queued)
