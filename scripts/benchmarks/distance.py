@@ -4,8 +4,8 @@ Three members have default settings and fsync, without TLS. Every packet between
 Clients use etcd's API, and pause at random so that together they send under 1,000 requests a second. Rows give the median latency.
 An event counts from its put's request at the leader until both the response and the event have arrived.
 
-In the last row, a learner joins a single member. The time runs from its start until it serves the last key. etcd gets
---snapshot-count 1000, because it would otherwise send its log.
+In the last row, a learner joins a single member. The time runs from its start until Swiftwater serves the last key, or until
+etcd logs that it has applied the snapshot. etcd gets --snapshot-count 1000, because it would otherwise send its log.
 
 Needs cc, ip, /dev/net/tun and the right to create user namespaces.
 """
@@ -26,7 +26,7 @@ import grpc
 from .rig import long_link, plots
 from .rig.base import note, require, wait_for
 from .rig.client import Request, etcd_pb, etcd_request
-from .rig.cluster import Cluster, Member
+from .rig.cluster import Cluster, Etcd, Member
 from .rig.options import STORES, add_names, add_number
 from .rig.report import Figures, print_table
 from .rig.session import Rig
@@ -150,12 +150,18 @@ def snapshot_ms(cluster: Cluster, megabytes: int) -> float:
     cluster.start(learner, joins=True)
 
     def count(key: bytes, range_end: bytes = b"") -> int:
-        learner.process.require_running()
         return int(learner.etcd("KV/Range", key=key, range_end=range_end, serializable=True, count_only=True).count)
 
-    wait_for("the learner to catch up", lambda: count(b"last"))
+    def has_caught_up() -> bool:
+        learner.process.require_running()
+        if isinstance(cluster, Etcd):
+            # A new etcd member often serves clients only after a timeout of 7 s, which has nothing to do with the transfer.
+            return any('"applied snapshot"' in line for line in learner.process.new_log_lines())
+        return count(b"last") == 1
+
+    wait_for("the learner to catch up", has_caught_up)
     milliseconds = 1000 * (time.monotonic() - began)
-    require(count(b"data/", b"data0") == SNAPSHOT_KEYS, "the learner lacks keys")
+    require(wait_for("the learner to serve", lambda: count(b"data/", b"data0")) == SNAPSHOT_KEYS, "the learner lacks keys")
     return milliseconds
 
 
@@ -164,7 +170,7 @@ def measure(rig: Rig, store: str, options: Namespace) -> Figures:
     with kind(rig) as cluster:
         figures = latencies(cluster, options.seconds)
     if options.snapshot_mb:
-        with kind(rig, 1, flags=["--snapshot-count", 1000] if store == "etcd" else []) as cluster:
+        with kind(rig, 1, flags=["--snapshot-count", 1000, "--log-level", "info"] if store == "etcd" else []) as cluster:
             figures[f"Snapshot of {options.snapshot_mb} MB"] = snapshot_ms(cluster, options.snapshot_mb)
     return figures
 
