@@ -55,6 +55,45 @@ struct SnapshotTests {
         #expect(Set(digests).count == 1, "\(cluster.members.map { $0.replica!.replica.appliedIndex })", sourceLocation: sourceLocation)
     }
 
+    enum Receiver: CaseIterable { case distant, behindThinLink, released, withLittleMemory, hesitant }
+
+    @Test("a transfer fills a long link, but only as far as the link and the receiver allow", arguments: Receiver.allCases)
+    func piecesUnderWay(receiver: Receiver) {
+        let cluster = cluster(3)
+        let leader = cluster.electLeader()
+        let away = cluster.members.first { $0 !== leader }!
+        cluster.isolate(away.number)
+        for number in 0..<60 { cluster.write(.set(key: Bytes(utf8: "big \(number)"), value: .data(Self.kilobyte)), at: leader.number) }
+        fill(cluster, 400)
+        cluster.delay = { _ in .milliseconds(35) }
+        var answers = 0
+        switch receiver {
+        case .distant: break
+        case .behindThinLink: cluster.bytesPerSecond[away.number] = 6_000
+        case .released: cluster.rewrite = { $0.window = 0 }
+        case .withLittleMemory: cluster.rewrite = { $0.window = min($0.window, 3_000) }
+        case .hesitant:
+            cluster.rewrite = { reply in
+                answers += 1
+                if answers % 9 == 0, case .next = reply.result { reply.result = .wait }
+            }
+        }
+        cluster.heal()
+        var most = 0
+        let isInstalled = cluster.run(for: .seconds(60)) {
+            most = max(most, cluster.unansweredPieces)
+            return cluster.snapshotReplies.contains(.installed)
+        }
+        let expected: [Receiver: ClosedRange<Int>] = [
+            .distant: 16...16, .behindThinLink: 1...3, .released: 1...1, .withLittleMemory: 3...3, .hesitant: 2...16,
+        ]
+        #expect(isInstalled && expected[receiver]!.contains(most), "\(most) pieces")
+        cluster.run(for: .seconds(5))
+        expectSame(cluster)
+    }
+
+    private static let kilobyte = Bytes([UInt8](repeating: 7, count: 1_000))
+
     @Test("when writers pause, all members take a snapshot early, and only one; a short log gets none", arguments: [4_000, 1 << 20])
     func idle(idleLogBytes: Int) {
         let cluster = VirtualCluster(3)

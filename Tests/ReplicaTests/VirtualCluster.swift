@@ -28,6 +28,9 @@ final class VirtualCluster {
     private var calls: [UInt64: (from: Int, to: Int, failure: Heard, answer: UInt64)] = [:]
     private(set) var sent: [Message] = []
     private(set) var snapshotReplies: [SnapshotReply.Result] = []
+    /// Called for each answer to a piece of a snapshot.
+    var rewrite: (inout SnapshotReply) -> Void = { _ in }
+    var unansweredPieces: Int { calls.values.count { if case .pieceAnswered = $0.failure { true } else { false } } }
 
     init(_ size: Int, newcomers: Int = 0, seed: UInt64 = 1) {
         random = SplitMix64(seed: seed)
@@ -74,7 +77,9 @@ final class VirtualCluster {
                 member.runWork()
                 for reply in member.replies {
                     snapshotReplies.append(reply.result)
-                    answer(reply.call, member) { .pieceAnswered($0, .success(reply.result)) }
+                    var reply = reply
+                    rewrite(&reply)
+                    answer(reply.call, member) { .pieceAnswered($0, .success(reply)) }
                 }
                 member.replies = []
             }

@@ -281,8 +281,10 @@ extension Random {
             case .refused(let reason): ["status": "INSTALL_STATUS_REFUSED", "reason": reason]
             }
         let header = header()
-        return Sample("InstallSnapshotResponse", codec.encode(result, header), merged(json(header), fields)) { bytes in
-            try decoding(bytes, codec.decodeSnapshotAnswer) == result
+        let reply = SnapshotReply(call: 0, result: result, window: Int(number() >> 1))
+        let expected = merged(merged(json(header), fields), ["window": json(UInt64(reply.window))])
+        return Sample("InstallSnapshotResponse", codec.encode(reply, header), expected) { bytes in
+            try decoding(bytes, codec.decodeSnapshotAnswer) == reply
         }
     }
 

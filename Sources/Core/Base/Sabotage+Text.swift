@@ -34,7 +34,7 @@ extension Sabotage {
         case .stallUnnoticed: 25
         case .receivedCopyCounts: 36
         case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays, .upkeepNotWoken, .grownProbeUnanswered: 25
-        case .lossyLinkIgnored, .longEntriesExcused: 25
+        case .lossyLinkIgnored, .longEntriesExcused, .writersWaitForLink: 25
         case .wrongMemberKept: 23
         case .equalPriorityLeads: 11
         case .demotionUndone: 43
@@ -75,7 +75,7 @@ extension Sabotage {
         case .retentionByWallClock, .clockStepNotArchived, .slowLeaderOnTime: 47
         case .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: 48
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: 48
-        case .noReservedShare, .lockWithoutKey, .lockOrderedByWrite, .lockWaiterForgotten: 49
+        case .noReservedShare, .lockWithoutKey, .lockSkipsQueue, .lockOrderedByWrite, .lockWaiterForgotten: 49
         }
     }
 
@@ -164,6 +164,8 @@ extension Sabotage {
         case .leaderAwaitsOwnDisk: "a leader proposes nothing while its own slow disk writes"
         case .grownProbeUnanswered: "a follower whose disk hangs answers no probe while the log grows"
         case .slowFollowerStarved: "a follower gets no committed entries while its slow disk writes"
+        case .writersWaitForLink: "a distant follower gets no new entries until it has acknowledged the earlier ones"
+        case .lockSkipsQueue: "a new contender takes the lock without reading a queue that is not empty"
         case .wrongMemberKept: "a connection that has reached the wrong member stays open, so the name is never resolved again"
         case .lossyLinkIgnored: "a leader stays although its followers' large writes do not reach it"
         case .equalPriorityLeads: "a leader hands over to a voter with the same priority"
@@ -315,6 +317,7 @@ extension Sabotage {
         case .forcedVoterIgnored, .laterWritesIgnored, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored: "dissertation 3.8"
         case .anyChoiceAccepted, .convertsUnasked, .repairsAtOldAddresses, .futureTimeTrusted: "dissertation 3.8"
         case .damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds, .stallUnnoticed: "Swiftwater itself"
+        case .writersWaitForLink: "Swiftwater itself"
         case .receivedCopyCounts, .refusedWriteSkipped: "dissertation 3.8"
         case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays: "etcd, issues 14501 and 15247"
         case .checksumIgnored: "etcd, issue 12850"
@@ -373,7 +376,8 @@ extension Sabotage {
         case .uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime: "Swiftwater itself"
         case .retentionByWallClock, .clockStepNotArchived, .slowLeaderOnTime: "Swiftwater itself"
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: "Swiftwater itself"
-        case .lockWithoutKey, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen: "Swiftwater itself"
+        case .lockWithoutKey, .lockSkipsQueue, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen:
+            "Swiftwater itself"
         case .slowReaderKept, .stalledReaderSpared, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
         case .snapshotOutrun, .sharingNotInSnapshot, .heartbeatUnanswered: "Swiftwater itself"
         case .quotasNotInSnapshot, .quotaOnlyBeforeLog: "Swiftwater itself"

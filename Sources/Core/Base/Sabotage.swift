@@ -197,6 +197,8 @@
     case receivedCopyCounts = "received-copy-counts"
     case leaderAwaitsOwnDisk = "leader-awaits-own-disk"
     case slowFollowerStarved = "slow-follower-starved"
+    case writersWaitForLink = "writers-wait-for-link"
+    case lockSkipsQueue = "lock-skips-queue"
     case grownProbeUnanswered = "grown-probe-unanswered"
     case slowLeaderStays = "slow-leader-stays"
     case refusedWriteSkipped = "refused-write-skipped"

@@ -49,9 +49,11 @@ public struct Parameters: Sendable, Equatable {
     /// batch or until one of them is answered: small pieces cost more than they win. At `maxInflightMessages`
     /// every piece goes at once.
     public var maxPartialBatches = 1
-    /// How long one member's write may take before the entries that others commit no longer wait for it. Until then batches gather
-    /// behind that write. `maxInflightBytes` bounds how far any member runs ahead of its disk.
+    /// How long one member's write may take before later entries no longer wait for it. Until then batches gather behind that write.
+    /// `maxInflightBytes` bounds how far any member runs ahead of its disk.
     public var syncPatience: Interval = .milliseconds(3)
+    /// The least time between two batches that are sent ahead of an acknowledgement.
+    public var aheadPause: Interval = .milliseconds(1)
     /// How often a leader compares the members' speeds.
     public var speedReviewInterval: Interval = .seconds(1)
     /// How long a member that was too slow to lead is passed over, so that leadership cannot go round.

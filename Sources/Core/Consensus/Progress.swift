@@ -36,8 +36,10 @@ public struct Progress: Sendable {
     var owesHeartbeat = true
     /// When it gets a heartbeat for a new commit index, unless another AppendEntries carries that index first.
     var tellCommitAt = Instant.never
-    /// When it gets the committed entries that it lacks, unless it acknowledges the earlier ones first.
+    /// When it gets the waiting entries, unless it acknowledges the earlier ones first.
     var sendAheadAt = Instant.never
+    /// The least time in which it has acknowledged entries: its round trip and one sync, without any queue.
+    var quickestAnswer: Interval?
     var entriesSentAt = Instant.zero
     /// Nil from a member of an older version.
     var speed: Speed?

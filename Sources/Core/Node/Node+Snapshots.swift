@@ -2,37 +2,6 @@ import Base
 import Consensus
 import Replica
 
-/// A snapshot on its way to another member (InstallSnapshot, dissertation figure 5.3): read from the disk and sent a piece at a time.
-/// The other side answers each piece, and says where the next one begins; the one behind is read meanwhile. So two pieces are in
-/// memory at most.
-struct Transfer {
-    /// Its number among this node's, and that of its reads.
-    let number: UInt64
-    let send: SnapshotToSend
-    let address: String
-    let began: Instant
-    /// Where the next piece begins.
-    var next = 0
-    /// The one that was read and not sent.
-    var ahead: Piece?
-    /// Where the one begins that is being read.
-    var reading: Int?
-    /// The one that was sent and not answered.
-    var sent: Piece?
-    var bytesSent = 0
-    /// When it has failed, unless something is heard.
-    var expiry: Instant
-    /// When the last piece is sent again: the other side could not take it yet.
-    var sendAgainAt = Instant.never
-
-    struct Piece {
-        var offset: Int
-        var bytes: Bytes
-    }
-
-    var deadline: Instant { min(expiry, sendAgainAt) }
-}
-
 // A leader sends its snapshot to members that need entries which its log no longer has.
 extension Node {
     /// How far the snapshot for this member has been sent; nil when none is on its way.
@@ -51,8 +20,8 @@ extension Node {
                 close(transfer, into: &effects)
             } else if transfer.expiry <= now {
                 fail(transfer, "the transfer timed out", &turn, into: &effects)
-            } else if transfer.sendAgainAt <= now, let piece = transfer.sent {
-                post(piece, of: transfer.number, into: &effects)
+            } else if transfer.resumesAt <= now {
+                advance(transfer.number, &turn, into: &effects)
             }
         }
     }
@@ -70,13 +39,7 @@ extension Node {
     /// Sends and reads what there is to send and to read.
     private mutating func advance(_ number: UInt64, _ turn: inout Turn, into effects: inout NodeEffects) {
         guard let place = transfers.firstIndex(where: { $0.number == number }) else { return }
-        if transfers[place].sent == nil, let piece = transfers[place].ahead, piece.offset == transfers[place].next {
-            transfers[place].ahead = nil
-            transfers[place].sent = piece
-            transfers[place].next += piece.bytes.count
-            transfers[place].bytesSent += piece.bytes.count
-            post(piece, of: number, into: &effects)
-        }
+        if let piece = transfers[place].takePiece(at: now) { post(piece, of: number, into: &effects) }
         let transfer = transfers[place]
         guard transfer.ahead?.offset != transfer.next, transfer.reading == nil, transfer.next < transfer.send.length else { return }
         transfers[place].ahead = nil
@@ -94,14 +57,13 @@ extension Node {
             return fail(transfers[place], "a newer snapshot has replaced it", &turn, into: &effects)
         }
         transfers[place].reading = nil
-        transfers[place].ahead = Transfer.Piece(offset: offset, bytes: bytes)
+        if offset == transfers[place].next { transfers[place].ahead = Transfer.Piece(offset: offset, bytes: bytes) }
         advance(piece.id, &turn, into: &effects)
     }
 
     private mutating func post(_ piece: Transfer.Piece, of number: UInt64, into effects: inout NodeEffects) {
         guard let place = transfers.firstIndex(where: { $0.number == number }) else { return }
         transfers[place].expiry = now + limits.transferPatience
-        transfers[place].sendAgainAt = .never
         let transfer = transfers[place]
         let send = transfer.send
         let chunk = SnapshotChunk(
@@ -111,21 +73,21 @@ extension Node {
     }
 
     mutating func pieceAnswered(
-        _ number: UInt64, _ answer: Result<SnapshotReply.Result, CallFailure>, _ turn: inout Turn, into effects: inout NodeEffects
+        _ number: UInt64, _ answer: Result<SnapshotReply, CallFailure>, _ turn: inout Turn, into effects: inout NodeEffects
     ) {
         guard let place = transfers.firstIndex(where: { $0.number == number }) else { return }
         let transfer = transfers[place]
         transfers[place].expiry = now + limits.transferPatience
-        switch answer {
+        switch answer.map(\.result) {
         case .failure(let failure): fail(transfer, failure.reason, &turn, into: &effects)
         case .success(.refused(let reason)): fail(transfer, "it was refused: \(reason)", &turn, into: &effects)
-        case .success(.wait): transfers[place].sendAgainAt = now + limits.piecePause
+        case .success(.wait): transfers[place].pause(until: now + limits.piecePause)
         case .success(.next(let offset)):
             guard offset >= 0, offset < transfer.send.length else {
                 return fail(transfer, "the peer requested data past the end of the snapshot", &turn, into: &effects)
             }
-            transfers[place].sent = nil
-            transfers[place].next = offset
+            let window = if case .success(let reply) = answer { reply.window } else { 0 }
+            transfers[place].noteStored(upTo: offset, window: min(window, replica.maxInflightBytes), at: now)
             advance(number, &turn, into: &effects)
         case .success(.installed):
             effects.notes.append(

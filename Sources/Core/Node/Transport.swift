@@ -53,7 +53,7 @@ public enum Heard: Sendable {
     /// A follower passes on writes. Answered by `Order.answer`.
     case forward(CallID, from: MemberID, [Forward])
     case forwarded(CallID, Result<[ForwardResult], CallFailure>)
-    case pieceAnswered(UInt64, Result<SnapshotReply.Result, CallFailure>)
+    case pieceAnswered(UInt64, Result<SnapshotReply, CallFailure>)
     case introduced(CallID, Result<Hello, CallFailure>)
     case surveyed(MemberID, Holdings)
     case enrolled(Result<Enrolment.Reply, CallFailure>)

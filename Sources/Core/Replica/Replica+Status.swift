@@ -38,6 +38,7 @@ extension Replica {
     public var featureLevel: FeatureLevel { core.keyspace.featureLevel }
     /// What this member can follow.
     public var highestFeatureLevel: FeatureLevel { core.limits.featureLevel }
+    public var maxInflightBytes: Int { core.raft.parameters.maxInflightBytes }
     public var electionTimeout: ClosedRange<Interval> { core.raft.parameters.electionTimeout }
     /// How many watch its keys.
     public var watcherCount: Int { watchers.count }

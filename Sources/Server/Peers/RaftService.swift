@@ -228,6 +228,7 @@ final class RaftService {
                 if sender == nil {
                     // A newcomer does not know its leader as a member yet. All unknown senders count as one.
                     call.preferConnection(of: engine.node.replica.configuration[message.from]?.id.rawValue ?? 0)
+                    call.widenConnection(toCarry: engine.node.replica.maxInflightBytes)
                     forgetAtEnd(call, of: message.from)
                 }
                 sender = message.from
@@ -260,7 +261,7 @@ final class RaftService {
 
     // MARK: Snapshots
 
-    /// A leader's stream of pieces, each of which is answered before the next one comes.
+    /// A leader's stream of pieces, each of which gets one answer.
     private func acceptSnapshot(_ call: ServerCall) {
         call.onMessage = { [unowned self] span in
             do throws(Wire.DecodeFailure) {
@@ -279,8 +280,8 @@ final class RaftService {
 
     private func take(_ chunk: SnapshotChunk, _ header: Header, from call: ServerCall) {
         guard accepts(header, call) else { return peers.answerInVain(call) }
-        guard snapshotCalls.numbers(where: { $0.call === call }).isEmpty else {
-            return call.fail(Status(.resourceExhausted, "the previous chunk has not been acknowledged yet"))
+        guard snapshotCalls.numbers(where: { $0.call === call }).count < SnapshotChunk.maxUnanswered else {
+            return call.fail(Status(.resourceExhausted, "\(SnapshotChunk.maxUnanswered) earlier chunks have not been acknowledged yet"))
         }
         call.countAsActive()
         var chunk = chunk
@@ -295,7 +296,8 @@ final class RaftService {
 
     func give(_ reply: SnapshotReply) {
         guard let (call, leader) = snapshotCalls.take(reply.call) else { return }
-        let answer = codec.encode(reply.result, peers.header(to: leader))
+        call.widenConnection(toCarry: reply.window)
+        let answer = codec.encode(reply, peers.header(to: leader))
         if !peers.send(.installSnapshotResponse, to: leader, { call.send(answer) }) { peers.answerInVain(call) }
     }
 }

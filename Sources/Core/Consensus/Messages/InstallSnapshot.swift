@@ -15,6 +15,8 @@ public struct SnapshotChunk: Sendable, Equatable {
 
     /// The most bytes of `data`.
     public static let maxBytes = 1 << 20
+    /// The most unanswered chunks of one transfer.
+    public static let maxUnanswered = 16
 
     public init(
         call: UInt64, term: Term, index: Index, indexTerm: Term, offset: Int, data: Bytes, isLast: Bool
@@ -43,9 +45,12 @@ public struct SnapshotReply: Sendable, Equatable {
     }
     public var call: UInt64
     public var result: Result
+    /// How many bytes may be unanswered. One chunk always may, and older members accept no more.
+    public var window: Int
 
-    public init(call: UInt64, result: Result) {
+    public init(call: UInt64, result: Result, window: Int = 0) {
         self.call = call
         self.result = result
+        self.window = window
     }
 }

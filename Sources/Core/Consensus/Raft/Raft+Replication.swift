@@ -277,7 +277,10 @@ extension Raft {
     private mutating func acknowledged(_ place: Int, through match: Index, into effects: inout Effects) {
         peers[place].match = max(peers[place].match, match)
         peers[place].next = max(peers[place].next, peers[place].match.next)
+        let inflight = peers[place].inflight.count
+        let waited = now - peers[place].inflight.oldestSentAt
         peers[place].inflight.acknowledge(through: match)
+        if peers[place].inflight.count < inflight { peers[place].quickestAnswer = min(peers[place].quickestAnswer ?? waited, waited) }
         if peers[place].mode != .replicate {
             // What it would need next only a snapshot has, or it is not yet durable there what a probe found.
             guard peers[place].match >= log.baseIndex else { return }

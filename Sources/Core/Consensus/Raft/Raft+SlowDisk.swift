@@ -23,17 +23,25 @@ extension Raft {
         return tail.byteCount(from: first, through: log.lastIndex) + durability.pendingWrites * Self.bytesPerBatch
     }
 
-    // MARK: A follower's disk
+    // MARK: A follower's disk or link
 
-    /// Sends a follower what the others have committed, once its acknowledgement is overdue.
+    /// Sends a follower the waiting entries although it owes an acknowledgement, once that is overdue. A follower that has never been
+    /// quick is not waited for.
     mutating func sendAhead(_ place: Int, into effects: inout Effects) {
         let next = peers[place].next
-        guard next <= commitIndex, tail.holds(next), sabotage != .slowFollowerStarved else { return }
-        let due = peers[place].inflight.oldestSentAt + parameters.syncPatience
-        guard now >= due else { return peers[place].sendAheadAt = due }
-        let last = tail.lastIndex(from: next, through: commitIndex, maxBytes: parameters.maxBatchBytes)
+        let newest = sabotage == .writersWaitForLink ? commitIndex : log.lastIndex
+        guard next <= newest, tail.holds(next), sabotage != .slowFollowerStarved else { return }
+        let isDistant = peers[place].quickestAnswer.map { $0 > parameters.aheadPause * 2 } ?? false
+        let overdueAt = peers[place].inflight.oldestSentAt + (isDistant ? .zero : parameters.syncPatience)
+        let due = max(overdueAt, peers[place].entriesSentAt + parameters.aheadPause)
+        guard now >= due else {
+            peers[place].sendAheadAt = due
+            return
+        }
+        let last = tail.lastIndex(from: next, through: newest, maxBytes: parameters.maxBatchBytes)
         let bytes = tail.byteCount(from: next, through: last) + Self.bytesPerBatch
         sendBatch(place, tail.slice(from: next, through: last), bytes: bytes, into: &effects)
+        if last < newest { peers[place].sendAheadAt = now + parameters.aheadPause }
     }
 
     /// The reply of a follower whose slow disk has not stored the term yet. Nil if the real reply will not be long.

@@ -22,6 +22,8 @@ struct SnapshotInstaller: ~Copyable {
         var fault: SnapshotFault?
         /// The answer that waits: for the disk to keep up, or to be done.
         var call: UInt64?
+        /// Those of the pieces before it, which wait for the disk too.
+        var earlierReplies: [SnapshotReply] = []
         /// Known when all of it is in.
         var point: SnapshotPoint?
 
@@ -108,6 +110,7 @@ struct SnapshotInstaller: ~Copyable {
         do throws(SnapshotFault) {
             decodeLastPiece()
             incoming.update {
+                if let call = $0.call.take() { $0.earlierReplies.append(SnapshotReply(call: call, result: .next(offset: $0.received))) }
                 $0.undecoded = chunk.data
                 $0.received += chunk.data.count
                 $0.senderTerm = chunk.term
@@ -116,11 +119,14 @@ struct SnapshotInstaller: ~Copyable {
             if let fault = incoming?.fault { throw fault }
             if chunk.isLast { try complete() }
         } catch {
-            giveUp("", &core, into: &effects)
+            giveUp("\(error)", &core, into: &effects)
             return .refused("\(error)")
         }
         core.storage.appendToSnapshot(chunk.data)
-        if chunk.isLast { core.storage.finishSnapshot() }
+        if chunk.isLast {
+            core.storage.finishSnapshot()
+            answerEarlierPieces(window: 0, into: &effects)
+        }
         incoming.update { $0.call = chunk.call }
         return nil
     }
@@ -154,8 +160,17 @@ struct SnapshotInstaller: ~Copyable {
         guard let current = incoming, current.point == nil, let call = current.call,
             core.storage.snapshotBacklogBytes < core.limits.snapshotBacklogBytes
         else { return }
+        let window = core.isShortOfMemory ? 0 : core.raft.parameters.maxInflightBytes
+        answerEarlierPieces(window: window, into: &effects)
         incoming.update { $0.call = nil }
-        effects.snapshotReplies.append(SnapshotReply(call: call, result: .next(offset: current.received)))
+        effects.snapshotReplies.append(SnapshotReply(call: call, result: .next(offset: current.received), window: window))
+    }
+
+    private mutating func answerEarlierPieces(window: Int, into effects: inout ReplicaEffects) {
+        for reply in incoming?.earlierReplies ?? [] {
+            effects.snapshotReplies.append(SnapshotReply(call: reply.call, result: reply.result, window: window))
+        }
+        incoming.update { $0.earlierReplies = [] }
     }
 
     /// What entries have overtaken is of no use any more, and must not keep this member from taking its own.
@@ -168,6 +183,7 @@ struct SnapshotInstaller: ~Copyable {
 
     mutating func giveUp(_ reason: String, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
         guard incoming != nil else { return }
+        answerEarlierPieces(window: 0, into: &effects)
         if let call = incoming?.call {
             effects.snapshotReplies.append(SnapshotReply(call: call, result: .refused(reason)))
         }

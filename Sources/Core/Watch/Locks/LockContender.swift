@@ -4,8 +4,8 @@ public import Keyspace
 /// One call on its way to a lock, by etcd's recipe. Each contender has a key under the lock's name, which a lease keeps. The oldest key
 /// holds the lock, and every other one waits for the key before it. An election is a lock whose keys have values.
 ///
-/// The caller writes `entering`, reads the `queue` linearizably, and reads it again after each wait. If the call ends before it holds the
-/// lock, the caller writes `leaving`.
+/// The caller writes `entering`. Unless the lock `wasFree`, it reads the `queue` linearizably, and reads it again after each wait. If the
+/// call ends before it holds the lock, the caller writes `leaving`.
 public struct LockContender: Sendable {
     public enum Turn: Sendable {
         case holds
@@ -25,6 +25,8 @@ public struct LockContender: Sendable {
     /// The revision that created the key, and the one in which this call wrote it. Both are 0 until it has entered.
     public private(set) var created: UInt64 = 0
     public private(set) var revision: UInt64 = 0
+    /// The queue was empty when the key entered it, so the call holds the lock as of `revision`.
+    public private(set) var wasFree = false
     private let value: Bytes?
     private var tries = 1
     @_spi(Sabotage) public var sabotage: Sabotage?
@@ -39,7 +41,9 @@ public struct LockContender: Sendable {
     public var entering: Command {
         let make = Operation.setLeased(key: key, value: .data(value ?? Bytes()), lease: .granted(id: lease))
         let rewrite = Operation.put(KeyPut(key, value.map { .data($0) }, lease: nil, wantsBefore: true))
-        return .transaction(Transaction(if: [Condition(.key(key), .equal, .created(0))], [make], otherwise: [rewrite]))
+        // No key was created at revision 0, so this comparison fails at the first key of the queue.
+        let isEmpty = Operation.transact(Transaction(if: [Condition(queue, .equal, .created(0))], []))
+        return .transaction(Transaction(if: [Condition(.key(key), .equal, .created(0))], [isEmpty, make], otherwise: [rewrite]))
     }
 
     /// Whether to write `entering` once more.
@@ -50,7 +54,9 @@ public struct LockContender: Sendable {
 
     public mutating func noteEntered(_ outcome: Outcome) {
         (created, revision) = (outcome.revision, outcome.revision)
-        if case .transaction(let results, _) = outcome.result, case .put(let old?)? = results.first { created = old.created }
+        guard case .transaction(let results, _) = outcome.result else { return }
+        if case .put(let old?)? = results.first { created = old.created }
+        if case .transaction(_, let isEmpty)? = results.first { wasFree = isEmpty || sabotage == .lockSkipsQueue }
     }
 
     /// `keys`: all of the queue.

@@ -15,7 +15,7 @@ enum StreamEvent: BitwiseCopyable {
 /// What a session asks of its framing.
 enum ConnectionStep {
     case ping, depart, lastWord
-    case streamWindow(Int), streamLimit(Int)
+    case streamWindow(Int), connectionWindow(Int), streamLimit(Int)
     case refuse(stream: Int32)
     case complain(String)
 }
@@ -148,6 +148,10 @@ class ServerFraming: HTTP2Session {
         case .depart: announceDeparture()
         case .lastWord: if let session { sayLastWord(on: session) }
         case .streamWindow(let bytes): announce(NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, bytes)
+        case .connectionWindow(let bytes):
+            guard let session else { return }
+            nghttp2_session_set_local_window_size(session, UInt8(NGHTTP2_FLAG_NONE.rawValue), 0, Int32(clamping: bytes))
+            markDirty()
         case .streamLimit(let limit):
             streamLimit = limit
             announce(NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, limit)

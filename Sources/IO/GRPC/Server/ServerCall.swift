@@ -179,6 +179,9 @@ public final class ServerCall: ServerStream, ListedCall, @unchecked Sendable {
     /// last. That holds for a few connections of each `peer`.
     public func preferConnection(of peer: UInt64) { session?.prefer(as: peer) }
 
+    /// Lets the client keep this many bytes on the way, on a long link.
+    public func widenConnection(toCarry bytes: Int) { session?.widen(toCarry: bytes) }
+
     // MARK: Life
 
     func open(on session: ServerSession, stream id: Int32) {

@@ -16,6 +16,7 @@ final class ServerSession: ServerFraming {
     /// Calls that are being worked on: not those whose request is not whole, nor those that wait for news.
     var activeCalls = 0
     private var longLivedCalls = 0
+    private var widenedWindow = 0
     private var recentMethods = RecentMethods()
     var role = ListenerRole.shared
     var isSecure = false
@@ -93,7 +94,16 @@ final class ServerSession: ServerFraming {
     func prefer(as peer: UInt64) {
         guard seat.claim(asPeer: peer) else { return }
         carrier?.readFirst()
-        perform(.streamWindow(core.options.streamWindowBytes))
+        widen(toCarry: core.options.streamWindowBytes / 2)
+    }
+
+    func widen(toCarry bytes: Int) {
+        // nghttp2 opens a window again only when half of it is used.
+        let window = 2 * bytes
+        guard window > max(widenedWindow, core.initialWindowBytes) else { return }
+        widenedWindow = window
+        perform(.streamWindow(window))
+        if window > core.options.connectionWindowBytes { perform(.connectionWindow(window)) }
     }
 
     func perform(_ step: ConnectionStep) { if let relay { relay.send(.connection(step)) } else { apply(step) } }

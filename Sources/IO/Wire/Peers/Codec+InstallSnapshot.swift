@@ -30,9 +30,10 @@ extension Wire.Codec {
         }
     }
 
-    public func encode(_ answer: SnapshotReply.Result, _ header: Header) -> Bytes {
+    public func encode(_ reply: SnapshotReply, _ header: Header) -> Bytes {
         let response = make(swiftwater__v1__install_snapshot_response__init, header)
-        switch answer {
+        response.pointee.window = UInt64(reply.window)
+        switch reply.result {
         case .next(let offset):
             response.pointee.status = SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_NEXT
             response.pointee.stored = UInt64(offset)
@@ -48,16 +49,18 @@ extension Wire.Codec {
     }
 
     /// A status that we do not know, from a newer member, is a refusal.
-    public func decodeSnapshotAnswer(_ span: RawSpan) throws(Wire.DecodeFailure) -> SnapshotReply.Result {
+    public func decodeSnapshotAnswer(_ span: RawSpan) throws(Wire.DecodeFailure) -> SnapshotReply {
         try unpack(swiftwater__v1__install_snapshot_response__unpack, "InstallSnapshotResponse", span) {
             response throws(Wire.DecodeFailure) in
-            switch response.status {
-            // An offset that no snapshot has is judged like any other behind its end.
-            case SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_NEXT: .next(offset: Int(exactly: response.stored) ?? .max)
-            case SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_WAIT: .wait
-            case SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_INSTALLED: .installed
-            default: .refused(try response.reason.text("reason", most: .max))
-            }
+            let result: SnapshotReply.Result =
+                switch response.status {
+                // An offset that no snapshot has is judged like any other behind its end.
+                case SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_NEXT: .next(offset: Int(exactly: response.stored) ?? .max)
+                case SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_WAIT: .wait
+                case SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_INSTALLED: .installed
+                default: .refused(try response.reason.text("reason", most: .max))
+                }
+            return SnapshotReply(call: 0, result: result, window: Int(clamping: response.window))
         }
     }
 }

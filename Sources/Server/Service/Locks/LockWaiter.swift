@@ -27,7 +27,7 @@ final class LockWaiter {
             if case .failed(let failure) = outcome.result { return call.fail(failure) }
             contender.noteEntered(outcome)
             call.whenEnded { [self] in if !holdsLock { Self.submit(contender.leaving, to: call.store) } }
-            awaitTurn()
+            if contender.wasFree { grant(at: outcome.revision) } else { awaitTurn() }
         }
         call.store.requests.submit(.write(contender.entering), for: call, waiter)
     }
@@ -40,11 +40,15 @@ final class LockWaiter {
             switch turn {
             case .expired: call.fail(Status(.unknown, "mutex: session is expired"))
             case .waits(let request): queue.awaitChanges(of: request, after: revision) { _ in self.awaitTurn() }
-            case .holds:
-                holdsLock = true
-                then(contender, revision)
+            case .holds: grant(at: revision)
             }
         }
+    }
+
+    private func grant(at revision: UInt64) {
+        guard !call.isClosed else { return }
+        holdsLock = true
+        then(contender, revision)
     }
 
     private static func submit(_ leaving: Command, to store: Store, tries: UInt64 = 1) {

@@ -218,7 +218,7 @@ extension Fleet {
             receiver.input.turn.snapshotChunks.append(chunk)
         case .pieceAnswer(let reply):
             guard posted.epoch == connection.epoch, connection.transfers.contains(reply.call) else { return }
-            receiver.input.heard.append(.pieceAnswered(reply.call, .success(reply.result)))
+            receiver.input.heard.append(.pieceAnswered(reply.call, .success(reply)))
         }
         wake(receiver)
     }

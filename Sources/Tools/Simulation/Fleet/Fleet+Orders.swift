@@ -81,6 +81,6 @@ extension Fleet {
 
     func give(_ reply: SnapshotReply, of member: Machine) {
         guard let asked = member.asked.take(reply.call) else { return }
-        answer(asked, .pieceAnswer(SnapshotReply(call: asked.call, result: reply.result)))
+        answer(asked, .pieceAnswer(SnapshotReply(call: asked.call, result: reply.result, window: reply.window)))
     }
 }

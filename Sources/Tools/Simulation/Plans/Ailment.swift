@@ -18,6 +18,8 @@ enum Ailment: CaseIterable {
     case lossyFollower
     /// One long entry follows another, and a follower applies them too slowly.
     case laggingFollower
+    /// All members are far apart. However many clients write at the leader, each waits for one round trip.
+    case distance
 
     static let duration = Interval.seconds(18)
     static let onset: UInt64 = 2_000_000_000
@@ -35,5 +37,11 @@ extension Plan {
         (replicaLimits.maxRequests, replicaLimits.keptLogBytesForOthers, replicaLimits.keptEntries) = (1_024, 1 << 40, 300)
         nodeLimits.scheduler = SchedulerLimits()
         (workload.transferEvery, workload.hasSideClients) = (0, ailment == .restlessLeaders)
+        guard ailment == .distance else { return }
+        parameters.electionTimeout = usual.electionTimeout
+        parameters.maxInflightMessages = usual.maxInflightMessages
+        parameters.maxPartialBatches = usual.maxPartialBatches
+        parameters.maxUncommittedBytes = usual.maxUncommittedBytes
+        replicaLimits.proposeBytesPerTurn = ReplicaLimits().proposeBytesPerTurn
     }
 }

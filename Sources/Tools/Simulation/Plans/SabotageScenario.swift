@@ -161,6 +161,7 @@ extension Sabotage {
         switch self {
         case .leaderAwaitsOwnDisk, .slowLeaderStays: .slowLeader
         case .slowFollowerStarved: .slowFollower
+        case .writersWaitForLink: .distance
         case .grownProbeUnanswered: .hungLeader
         case .lossyLinkIgnored: .lossyLeader
         case .longEntriesExcused: .laggingFollower

@@ -54,6 +54,8 @@ extension World {
         case .laggingFollower:
             burden(sick, withLongEntryOf: leader)
             if sick.process?.node.whyNotReady == nil, elapsed > .seconds(8) { report("readiness", sick, "is ready, and far behind") }
+        case .distance:
+            if leader.last.term != patient.term { report("latency", "leadership moved for nothing") }
         }
     }
 
@@ -93,11 +95,13 @@ extension World {
                 faults.append(.losesLarge(link, above: Self.largestMessage, lasting: plan.storm))
                 begin(fault: faults.count - 1)
             }
+        case .distance: placeFarApart(leader: leader)
         case .restlessLeaders, .laggingFollower: break
         }
     }
 
     private func cure() {
+        if plan.ailment == .distance { setAllDelays(to: .zero) }
         for member in members {
             (member.syncDelay, member.processorDelay, member.hangs) = (.zero, .zero, 0)
             releaseDisk(member)

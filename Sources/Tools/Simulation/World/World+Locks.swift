@@ -107,7 +107,7 @@ extension World {
         switch outcome.result {
         case .transaction:
             contender.lock.update { $0.noteEntered(outcome) }
-            return look(for: contender)
+            return contender.lock?.wasFree == true ? grant(contender, at: outcome.revision, member) : look(for: contender)
         case .single(.range(let page)): return takeTurn(contender, among: page.entries, at: outcome.revision, member)
         case .lease(let lease): contender.lease = lease.id
         default: if !outcome.isOutOfSpace { contender.lease = 0 }
@@ -115,7 +115,6 @@ extension World {
         endCall(of: contender)
     }
 
-    /// The lock is granted only to the oldest key. So it has one holder at a time, and waiters get it in order.
     private func takeTurn(_ contender: Contender, among keys: [KeyEntry], at revision: UInt64, _ member: Machine) {
         guard let lock = contender.lock else { return }
         switch lock.turn(among: keys) {
@@ -125,15 +124,20 @@ extension World {
             wait.sabotage = plan.replicaLimits.sabotage
             contender.wait = wait
             tell(member, wait.begin(after: revision))
-        case .holds:
-            note(member.number, "grants the lock to \(lock.key) at revision \(revision)")
-            let holder = oracle.lockQueue.holder(at: revision)
-            if holder?.key != lock.key || holder?.created != lock.created {
-                report("lock", member, "grants the lock to \(lock.key) at revision \(revision), when \(holder?.key ?? "nobody") holds it")
-            }
-            contender.holdsLock = true
-            endCall(of: contender)
+        case .holds: grant(contender, at: revision, member)
         }
+    }
+
+    /// The lock is granted only to the oldest key. So it has one holder at a time, and waiters get it in order.
+    private func grant(_ contender: Contender, at revision: UInt64, _ member: Machine) {
+        guard let lock = contender.lock else { return }
+        note(member.number, "grants the lock to \(lock.key) at revision \(revision)")
+        let holder = oracle.lockQueue.holder(at: revision)
+        if holder?.key != lock.key || holder?.created != lock.created {
+            report("lock", member, "grants the lock to \(lock.key) at revision \(revision), when \(holder?.key ?? "nobody") holds it")
+        }
+        contender.holdsLock = true
+        endCall(of: contender)
     }
 
     func give(_ news: WatchNews, to contender: Contender, _ member: Machine) {

@@ -95,8 +95,8 @@ class RaftServicer(object):
 
     def InstallSnapshot(self, request_iterator, context):
         """Invoked by the leader to send a snapshot in chunks to a follower whose next entry is no longer in the log (figure
-        5.3). Travels on a connection of its own, so that bulk never stands before heartbeats. Each chunk is answered before
-        the next one is sent; the answer says where that one begins, so that a transfer which broke off goes on from there.
+        5.3). Travels on a connection of its own, so that bulk never stands before heartbeats. Each chunk gets one answer,
+        which says where the next one begins, so that a transfer which broke off goes on from there.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

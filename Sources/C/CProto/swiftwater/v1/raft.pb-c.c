@@ -2961,7 +2961,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__install_snapshot_request__descr
   (ProtobufCMessageInit) swiftwater__v1__install_snapshot_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__install_snapshot_response__field_descriptors[8] =
+static const ProtobufCFieldDescriptor swiftwater__v1__install_snapshot_response__field_descriptors[9] =
 {
   {
     "cluster",
@@ -3059,6 +3059,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__install_snapshot_response_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "window",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__InstallSnapshotResponse, window),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__install_snapshot_response__field_indices_by_name[] = {
   0,   /* field[0] = cluster */
@@ -3069,11 +3081,12 @@ static const unsigned swiftwater__v1__install_snapshot_response__field_indices_b
   5,   /* field[5] = stored */
   4,   /* field[4] = term */
   3,   /* field[3] = to */
+  8,   /* field[8] = window */
 };
 static const ProtobufCIntRange swiftwater__v1__install_snapshot_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__install_snapshot_response__descriptor =
 {
@@ -3083,7 +3096,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__install_snapshot_response__desc
   "Swiftwater__V1__InstallSnapshotResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__InstallSnapshotResponse),
-  8,
+  9,
   swiftwater__v1__install_snapshot_response__field_descriptors,
   swiftwater__v1__install_snapshot_response__field_indices_by_name,
   1,  swiftwater__v1__install_snapshot_response__number_ranges,

@@ -527,10 +527,14 @@ struct  Swiftwater__V1__InstallSnapshotResponse
    * For people.
    */
   ProtobufCBinaryData reason;
+  /*
+   * How many bytes may be unanswered, in at most 16 chunks. One chunk always may; a second one ends the call of an older receiver.
+   */
+  uint64_t window;
 };
 #define SWIFTWATER__V1__INSTALL_SNAPSHOT_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__install_snapshot_response__descriptor) \
-    , 0, 0, 0, 0, 0, 0, SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_UNSPECIFIED, {0,NULL} }
+    , 0, 0, 0, 0, 0, 0, SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_UNSPECIFIED, {0,NULL}, 0 }
 
 
 struct  Swiftwater__V1__TimeoutNowRequest
