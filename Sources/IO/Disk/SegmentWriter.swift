@@ -23,7 +23,7 @@ final class SegmentWriter: Sendable {
     private static let block = Format.blockBytes
 
     /// Recent frames are so large that writing zeros ahead of them costs more than it saves on their syncs.
-    var isWritingInBulk: Bool { state.withLock { $0.usualBytes >= 128 << 10 } }
+    var isWritingInBulk: Bool { state.withLock { $0.usualBytes >= 32 << 10 } }
 
     /// Nothing is known of these names any more.
     func forget(_ names: [DiskFile]) {
