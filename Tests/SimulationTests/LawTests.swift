@@ -67,6 +67,13 @@ struct LawTests {
         #expect(violation(plan) == nil)
     }
 
+    @Test("Writes that succeed only because a full disk has freed its log set no standard for another run")
+    func quorumWithFullDisk() {
+        let plan = Plan(.laws, seed: 9_991_005_514)
+        #expect(plan.trial?.conditions == [.frozen, nil, .fullDisk, .frozen, .frozen])
+        #expect(violation(plan) == nil)
+    }
+
     @Test("Group commit keeps a slow leader's disk close behind, so a follower whose disk fills later does no harm")
     func slowLeaderBesideFullDisk() {
         var plan = Plan(.laws, seed: 9_920_000_707)

@@ -48,21 +48,29 @@ struct Trial: Sendable {
         return other
     }
 
+    /// The services that another run must match. A full disk takes writes only until its segments are used up, unless a snapshot
+    /// that was under way frees some. Writes whose quorum needs such a disk therefore succeed by chance.
+    private var dependableServices: [ServiceRecord.Service] {
+        let writers = conditions.count { $0 == nil || $0 == .slowDisk || $0 == .starved }
+        return 2 * writers > conditions.count ? ServiceRecord.Service.allCases : [.read, .renewal]
+    }
+
     /// What the first run did worse than it may. `dead` and `healthy` are the runs of the variants.
     func breach(in sick: ServiceRecord, dead: ServiceRecord?, healthy: ServiceRecord) -> String? {
         let others = conditions.indices.filter { conditions[$0] == nil }
         let who = "member \(subject) of \(conditions.map { $0.map { "\($0)" } ?? "well" }.joined(separator: ", "))"
-        if let dead, let loss = sick.periods[0].shortfall(from: dead.periods[0], at: others) {
+        if let dead, let loss = sick.periods[0].shortfall(from: dead.periods[0], at: others, of: variant(.dead).dependableServices) {
             return "\(who) hurts more than if it were dead: \(loss)"
         }
-        if let loss = healthy.periods[0].shortfall(from: sick.periods[0], at: others + [subject]) {
+        if let loss = healthy.periods[0].shortfall(from: sick.periods[0], at: others + [subject], of: dependableServices) {
             return "\(who) does better sick than well: \(loss)"
         }
-        if let loss = sick.periods[1].shortfall(from: sick.periods[0], at: others + [subject]) {
+        if let loss = sick.periods[1].shortfall(from: sick.periods[0], at: others + [subject], of: dependableServices) {
             return "healing \(who) reduces service: \(loss)"
         }
         // Reads without a quorum that can write depend on who led before. Writes do not.
-        let lasting = sick.periods[1].shortfall(from: healthy.periods[0], at: others, of: [.write])
+        let writes = variant(nil).dependableServices.filter { $0 == .write }
+        let lasting = sick.periods[1].shortfall(from: healthy.periods[0], at: others, of: writes)
         return lasting.map { "\(who) still does harm after it is healed: \($0)" }
     }
 }
