@@ -31,8 +31,9 @@ extension EtcdOnlyFeatures {
         }
         guard let first = keys.first else { return nil }
         return """
-            \(v2Store) is on, and etcd has v2 keys (\(keys.count), such as \(JSONText.string(first.abridged).text)), which a switch would \
-            drop: Swiftwater has no v2 API. Move their clients to v3, then delete the keys or turn this off
+            \(v2Store) is on, and etcd has v2 keys (\(keys.count), such as \(JSONText.string(first.abridged).text)) as far as its files \
+            show. A switch would drop them: Swiftwater has no v2 API. Move their clients to v3, then turn this off. Deleting the keys \
+            may not be enough, since the files do not show every deletion
             """
     }
 }

@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+import time
 
 import httpx
 import pytest
@@ -72,6 +73,44 @@ def test_v2_keys_stop_a_switch_until_they_are_gone(etcd, place, flags):
     assert '(1, such as "/single")' in dry_run(member, status=1)
     v2(member, "DELETE", "/single").raise_for_status()
     member.kill()
+    assert value(member.start()) == "before"
+
+
+def test_no_v2_key_is_overlooked(etcd):
+    """Each story leaves one key, which outlives an earlier TTL or a deletion that failed."""
+    member = on_etcd(etcd, env=V2)
+
+    def ask(method, path, **data):
+        return v2(member, method, path, **data).raise_for_status().json()["node"]
+    # An in-order key beside one that expires, and one that is renewed under its name.
+    ask("PUT", "/busy", value="1"), ask("POST", "/queue", value="kept"), ask("DELETE", "/busy"), ask("POST", "/queue", value="brief", ttl=1)
+    ask("PUT", ask("POST", "/renewed", value="1", ttl=3)["key"], refresh="true", prevExist="true", ttl=600)
+    # A key that is created again after a deletion whose success the log does not show.
+    ask("DELETE", "/again", prevIndex=ask("PUT", "/again", value="1", ttl=3)["modifiedIndex"])
+    ask("PUT", "/again", value="2", prevExist="false")
+    # A swap that failed, and then a deletion that expects its value.
+    ask("PUT", "/swapped", value="1")
+    assert not v2(member, "PUT", "/swapped", value="2", prevIndex=1).is_success
+    assert not v2(member, "DELETE", "/swapped", prevValue="2").is_success
+    # Names that differ only in their Unicode form.
+    ask("PUT", "/\u00e9", value="1"), ask("PUT", "/e\u0301", value="1"), ask("DELETE", "/e\u0301")
+    # A key that is renewed in the second in which it would expire. A busy machine may come too late, and leaves the key anyway.
+    time.sleep(1.85 - time.time() % 1)
+    ask("PUT", "/leader", value="me", ttl=3)
+    time.sleep(2.75)
+    if not v2(member, "PUT", "/leader", value="me", ttl=600, prevValue="me").is_success:
+        ask("PUT", "/leader", value="me")
+    ask("PUT", "/last", value="1", ttl=1)
+    eventually(lambda: v2(member, "GET", "/last", quorum="true").status_code == 404, "the short TTLs have run out")
+    member.stop()
+    assert 'v2 keys (6, such as "/again")' in dry_run(member, status=1)
+
+
+def test_the_refusal_names_a_way_out_for_keys_whose_deletion_is_uncertain(etcd):
+    member = on_etcd(etcd, env=V2)
+    v2(member, "DELETE", v2(member, "POST", "/queue", value="job").json()["node"]["key"]).raise_for_status()
+    assert_refused_untouched(member, "Move their clients to v3, then turn this off")
+    member.env = {}
     assert value(member.start()) == "before"
 
 

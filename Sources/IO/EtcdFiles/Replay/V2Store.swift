@@ -4,28 +4,36 @@ import Glibc
 
 /// The keys that clients have written through etcd's v2 API. They are not in the database, only in a `.snap` file and the log.
 ///
-/// Where the files do not show whether a conditional request succeeded, the key counts as present.
+/// The log does not show which requests succeeded, since that can depend on etcd's count of changes, which includes changes of members.
+/// A key that may exist therefore counts as present.
 public struct V2Store {
-    private struct Node {
-        /// Nil for a directory.
+    /// Invariant: etcd's key, if it exists, has this value and expires no later.
+    private struct Key {
+        /// Nil if unknown.
         var value: Bytes?
-        /// In Unix seconds.
-        var expiry = Int64.max
+        /// In Unix nanoseconds.
+        var expiry: Int64
+
+        /// The state after a request that may or may not have replaced this key with `other`.
+        func or(_ other: Key) -> Key { Key(value: value == other.value ? value : nil, expiry: max(expiry, other.expiry)) }
     }
 
     /// Field numbers of `etcdserverpb.Request`.
     private enum Field {
         static let method = 2, path = 3, value = 4, isDirectory = 5, previousValue = 6, previousIndex = 7, mustExist = 8
-        static let expiry = 9, isRecursive = 12, time = 15
+        static let expiry = 9, isRecursive = 12, time = 15, isRefresh = 17
     }
 
     /// etcd keeps its members under /0, and the users of the v2 API under /2.
-    private static let root = "/1"
+    private static let root: Bytes = "/1"
+    /// etcd takes an expiry before the year 2000 for none.
+    private static let earliestExpiry: Int64 = 946_684_800_000_000_000
 
-    private var nodes: [String: Node] = [:]
+    /// By path. `DIRECTORY/` stands for all in-order keys of a directory, whose names are not in the log.
+    private var present: [Bytes: Key] = [:]
 
     /// As clients name them, in order.
-    public var keys: [String] { nodes.filter { $0.value.value != nil }.keys.map { String($0.dropFirst(Self.root.count)) }.sorted() }
+    public var keys: [String] { present.keys.map { String(decoding: $0.array.dropFirst(Self.root.count), as: UTF8.self) }.sorted() }
 
     /// etcd may be running.
     public init(_ folder: EtcdFolder) throws(EtcdFileError) {
@@ -42,48 +50,84 @@ public struct V2Store {
         }
     }
 
-    private mutating func add(_ tree: V2Tree, at path: String) {
-        var node = Node(expiry: tree.expiresAt ?? .max)
+    private mutating func add(_ tree: V2Tree, at path: Bytes) {
         if let children = tree.children {
-            for (name, child) in children { add(child, at: "\(path)/\(name)") }
+            for (name, child) in children { add(child, at: path.appending(Bytes(utf8: "/\(name)"))) }
         } else {
-            node.value = Bytes(utf8: tree.value ?? "")
+            // JSON has replaced the bytes that are not UTF-8.
+            let value = tree.value.flatMap { $0.unicodeScalars.contains("\u{fffd}") ? nil : Bytes(utf8: $0) }
+            present[path] = Key(value: value, expiry: tree.expiresAt ?? .max)
         }
-        nodes[path] = node
     }
 
     private mutating func apply(_ request: ProtoFields) {
         let method = request.bytes(Field.method)
-        if method == "SYNC" { return expire(at: request.signed(Field.time) / 1_000_000_000) }
-        let path = "/" + String(decoding: request.bytes(Field.path).array, as: UTF8.self).split(separator: "/").joined(separator: "/")
-        guard path == Self.root || path.hasPrefix(Self.root + "/") else { return }
-        var node = Node(value: request.flag(Field.isDirectory) ? nil : request.bytes(Field.value).compacted())
-        if request.flag(Field.expiry) { node.expiry = request.signed(Field.expiry) / 1_000_000_000 }
-        let previous = request.bytes(Field.previousValue)
-        let compares = !previous.isEmpty || request.flag(Field.previousIndex)
+        // The keys in an expired directory stay, because the request that gave it a TTL may have failed.
+        if method == "SYNC" { return remove { _, key in key.expiry <= request.signed(Field.time) } }
+        let slash = UInt8(ascii: "/")
+        let names = request.bytes(Field.path).array.split(separator: slash)
+        let path = Bytes(names.flatMap { [slash] + $0 })
+        guard path == Self.root || path.hasPrefix(Self.root.appending("/")) else { return }
         switch method {
-        // The name is etcd's count of changes, which is not tracked here.
-        case "POST": nodes["\(path)/(in-order key \(nodes.count))"] = node
-        case "PUT" where compares || request.flag(Field.mustExist):
-            guard let old = nodes[path] else { return }
-            nodes[path]?.expiry = compares ? max(old.expiry, node.expiry) : node.expiry
-            if old.value != nil, previous.isEmpty || previous == old.value { nodes[path]?.value = node.value ?? old.value }
-        case "PUT": if nodes[path] == nil || !request.has(Field.mustExist) { nodes[path] = node }
-        case "DELETE" where compares: if !request.flag(Field.previousIndex), nodes[path]?.value == previous { nodes[path] = nil }
-        case "DELETE" where request.flag(Field.isRecursive): if path != Self.root { remove(path) }
-        case "DELETE": if nodes[path]?.value != nil { nodes[path] = nil }
+        case "POST": create(path.appending("/"), request)
+        case "PUT": put(path, in: Bytes(names.dropLast().flatMap { [slash] + $0 }), request)
+        case "DELETE": delete(path, request)
         default: break
         }
     }
 
-    /// The keys in an expired directory stay, because the request that gave it a TTL may have failed.
-    private mutating func expire(at time: Int64) {
-        for (path, node) in nodes where node.expiry <= time { nodes[path] = nil }
+    private func written(by request: ProtoFields) -> Key {
+        let expiry = request.signed(Field.expiry)
+        return Key(value: request.bytes(Field.value).compacted(), expiry: expiry < Self.earliestExpiry ? .max : expiry)
     }
 
-    private mutating func remove(_ directory: String) {
-        nodes = nodes.filter { $0.key != directory && !$0.key.hasPrefix(directory + "/") }
+    private func compares(_ request: ProtoFields) -> Bool {
+        !request.bytes(Field.previousValue).isEmpty || request.flag(Field.previousIndex)
     }
+
+    /// Whether the request's comparison holds for the key; nil if that is unknown.
+    private func holds(_ request: ProtoFields, for key: Key) -> Bool? {
+        let previous = request.bytes(Field.previousValue)
+        if !previous.isEmpty, key.value != previous { return key.value == nil ? nil : false }
+        return request.flag(Field.previousIndex) ? nil : true
+    }
+
+    private mutating func create(_ path: Bytes, _ request: ProtoFields) {
+        guard !request.flag(Field.isDirectory) else { return }
+        let new = written(by: request)
+        present[path] = present[path]?.or(new) ?? new
+    }
+
+    private mutating func put(_ path: Bytes, in directory: Bytes, _ request: ProtoFields) {
+        if request.has(Field.mustExist), !request.flag(Field.mustExist) { return create(path, request) }
+        let isRefresh = request.flag(Field.isRefresh)
+        var new = written(by: request)
+        guard request.flag(Field.mustExist) || isRefresh || compares(request) else {
+            present[path] = request.flag(Field.isDirectory) ? nil : new
+            return
+        }
+        // The request may name an in-order key.
+        let inOrderKey = present[directory.appending("/")].map { Key(value: nil, expiry: $0.expiry) }
+        guard let old = present[path] ?? inOrderKey else { return }
+        if isRefresh { new.value = old.value }
+        switch holds(request, for: old) {
+        case true?: present[path] = new
+        case nil: present[path] = old.or(new)
+        case false?: break
+        }
+    }
+
+    private mutating func delete(_ path: Bytes, _ request: ProtoFields) {
+        if compares(request) {
+            if let key = present[path], holds(request, for: key) == true { present[path] = nil }
+        } else if path != Self.root {
+            present[path] = nil
+            let prefix = path.appending("/")
+            if request.flag(Field.isRecursive) { remove { path, _ in path.hasPrefix(prefix) } }
+        }
+    }
+
+    private mutating func remove(where isGone: (Bytes, Key) -> Bool) { present = present.filter { !isGone($0.key, $0.value) } }
 }
 
 extension EtcdFolder {
@@ -107,10 +151,16 @@ struct V2Tree: Decodable {
 
     subscript(name: String) -> V2Tree? { children?[name] }
 
-    /// In Unix seconds. Go writes the year 1 for none.
+    /// In Unix nanoseconds. Go writes the year 1 for none, and up to nine digits after the point, which `Date` would round.
     var expiresAt: Int64? {
-        guard let expiry, let seconds = try? Date(expiry, strategy: .iso8601).timeIntervalSince1970, seconds > 0 else { return nil }
-        return Int64(seconds)
+        guard let expiry else { return nil }
+        let whole = expiry.prefix { $0 != "." }
+        let rest = expiry.dropFirst(whole.count + 1)
+        let fraction = rest.prefix { $0.isNumber }
+        guard let date = try? Date(String(whole + rest.dropFirst(fraction.count)), strategy: .iso8601),
+            (1..<9e9).contains(date.timeIntervalSince1970), let nanoseconds = Int64((fraction + "000000000").prefix(9))
+        else { return nil }
+        return Int64(date.timeIntervalSince1970) * 1_000_000_000 + nanoseconds
     }
 
     /// Nil if the file is missing or damaged.
