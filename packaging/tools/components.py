@@ -8,7 +8,7 @@ import re
 from pathlib import Path
 from urllib.parse import quote
 
-from common import ARCHITECTURE, ROOT, output
+from common import ROOT, output
 
 SYSTEM = platform.freedesktop_os_release()
 RECORD = """\
@@ -62,9 +62,10 @@ def shared_libraries(*files: Path) -> set[Path]:
 
 def owners(libraries: set[Path]) -> list[Component]:
     """Swift's own libraries belong to no Debian package."""
-    patterns = [f"*/{library.resolve().name}" for library in libraries if "/swift/" not in str(library)]
-    found = re.findall(rf"^(\S+:{ARCHITECTURE}): ", output("dpkg-query", "--search", *patterns), re.M)
-    return [debian(package) for package in sorted(set(found))]
+    files = {library.resolve() for library in libraries if "/swift/" not in str(library)}
+    # dpkg may know a file under /lib or /usr/lib, and names the architecture only for some packages.
+    found = re.findall(r"^(\S+): (/.*)", output("dpkg-query", "--search", *(f"*/{file.name}" for file in files)), re.M)
+    return [debian(package) for package in sorted({package for package, path in found if Path(path).resolve() in files})]
 
 
 def notices(components: list[Component]) -> bytes:
@@ -81,6 +82,7 @@ def package_records(components: list[Component]) -> dict[str, bytes]:
 def bill(name: str, version: str, components: list[Component], artifact: bytes | None = None) -> bytes:
     """A bill of materials in CycloneDX 1.5. It has no time or serial number, so that a build can be reproduced."""
     own: dict[str, object] = {"type": "application", "name": name, "version": version, "licenses": [{"license": {"id": "Apache-2.0"}}]}
+    own["purl"] = f"pkg:generic/{quote(name)}@{quote(version)}"
     if artifact is not None:
         own["hashes"] = [{"alg": "SHA-256", "content": hashlib.sha256(artifact).hexdigest()}]
     listed = [{"type": "library", "name": each.name, "version": each.version, "purl": each.purl} for each in sorted(components)]
