@@ -161,6 +161,28 @@ struct PrinterTests {
         #expect(printer.ending(node: "n3") == ["(5 entries of n3's log)"])
     }
 
+    @Test("request_log: the first configuration in full, and then what each one changes")
+    func logOfMembers() {
+        var members = (1...5).map { Configuration.Member(id: MemberID(UInt64($0)), name: "n\($0)", address: "127.0.0.1:740\($0)") }
+        let edits: [(String, (inout [Configuration.Member]) -> Void)] = [
+            ("n4=127.0.0.1:7404, n5=127.0.0.1:7405", { _ in }),
+            ("  add n6=f:6 (learner)", { $0.append(.init(id: 6, name: "n6", address: "f:6", isVoter: false)) }),
+            ("  let n6 vote once it has caught up", { $0[5].standing = .joining }), ("  promote n6", { $0[5].isVoter = true }),
+            ("  demote n1", { $0[0].isVoter = false }), ("  give n2 priority 9", { $0[1].priority = 9 }),
+            ("  move n3 to c:3", { $0[2].address = "c:3" }), ("  update the URLs of n3", { $0[2].clientURLs = ["http://c:4"] }),
+            ("  remove n4; add n4=d:4", { $0[3] = .init(id: 7, name: "n4", address: "d:4") }),
+        ]
+        var printer = LogPrinter(.plain)
+        for (ending, edit) in edits {
+            edit(&members)
+            let record = Wire.LogRecord(
+                index: 1, term: 1, kind: .configuration, timeMs: 0, isCommitted: true, configuration: Configuration(members: members),
+                size: 1)
+            let line = printer.lines(Self.records.prefix(1) + [record]).last ?? ""
+            #expect(line.hasSuffix(ending))
+        }
+    }
+
     @Test("request_log as JSON: an object a line")
     func logJSON() {
         var printer = LogPrinter(.json)

@@ -57,9 +57,16 @@ struct Simulate {
     static func outcome(of recipe: Recipe) -> SeedOutcome { SeedOutcome(recipe.seed, result(of: recipe, trace: nil)) }
 
     /// A run with everything judged.
-    private static func result(of recipe: Recipe, trace: ((TraceLine) -> Void)?) -> RunResult {
-        var simulation = Simulation(recipe.plan, trace: trace)
+    static func result(of recipe: Recipe, trace: ((TraceLine) -> Void)?) -> RunResult {
+        var simulation = Simulation(recipe.plan, trace: trace.map { trace in { trace(writtenOut($0)) } })
         return simulation.run()
+    }
+
+    /// Adds the line's command to its text, as `request_log` shows it.
+    private static func writtenOut(_ line: TraceLine) -> TraceLine {
+        var whole = line
+        if let command = line.command { whole.text += " \(LogPrinter.typed(command))" }
+        return whole
     }
 
     /// Of a run that fails: made smaller, and told.

@@ -1,4 +1,5 @@
 public import Base
+public import Keyspace
 
 /// What a checker saw that must never be.
 public struct Violation: Sendable, Equatable, CustomStringConvertible {
@@ -96,6 +97,8 @@ public struct TraceLine: Sendable, CustomStringConvertible {
     public var text: String
     /// A fault, a start, an election: what somebody wants to know who reads how it came to something.
     public var isTurningPoint: Bool
+    /// A client's command, with which the line ends. The command line writes it out, since it owns the syntax.
+    public var command: Command?
 
     public init(at: Instant, member: Int, text: String, isTurningPoint: Bool = false) {
         self.at = at

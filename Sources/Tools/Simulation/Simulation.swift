@@ -48,7 +48,11 @@ public struct Simulation {
     /// Goes on where the cluster before has ended.
     private var continuedTrace: ((TraceLine) -> Void)? {
         trace.map { [elapsed = total.statistics.virtualTime] trace in
-            { trace(TraceLine(at: $0.at + elapsed, member: $0.member, text: $0.text, isTurningPoint: $0.isTurningPoint)) }
+            { line in
+                var later = line
+                later.at = line.at + elapsed
+                trace(later)
+            }
         }
     }
 

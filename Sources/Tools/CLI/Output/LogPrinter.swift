@@ -11,6 +11,8 @@ package struct LogPrinter: Sendable {
     static let commandLength = 60
     private var hasHeading = false
     private var count = 0
+    /// The last one that was printed. The next is shown as the changes to it.
+    private var configuration: Configuration?
 
     init(_ style: Style) { self.style = style }
 
@@ -23,7 +25,11 @@ package struct LogPrinter: Sendable {
             lines.append("   INDEX    TERM  KIND           COMMITTED  COMMAND")
             hasHeading = true
         }
-        return lines + records.map { Self.row($0, [TextTable.padded($0.isCommitted ? "yes" : "not yet", to: 9, .left)]) }
+        for record in records {
+            lines.append(Self.row(record, [TextTable.padded(record.isCommitted ? "yes" : "not yet", to: 9, .left)], after: configuration))
+            configuration = record.configuration ?? configuration
+        }
+        return lines
     }
 
     /// What stands below the last entry.
@@ -33,13 +39,15 @@ package struct LogPrinter: Sendable {
         return ["(\(count) \(count == 1 ? "entry" : "entries")\(of))"]
     }
 
-    /// `more` stands between an entry's kind and its command.
-    package static func row(_ record: Wire.LogRecord, _ more: [String]) -> String {
+    /// `more` goes between an entry's kind and its command. A configuration is never cut short: its end may be all that is new.
+    package static func row(_ record: Wire.LogRecord, _ more: [String], after previous: Configuration? = nil) -> String {
         let entry = [
             TextTable.padded("\(record.index)", to: 8, .right), TextTable.padded("\(record.term)", to: 6, .right),
             TextTable.padded(kind(record.kind), to: 13, .left),
         ]
-        return TextTable.line(entry + more + [brief(description(record))])
+        guard let new = record.configuration else { return TextTable.line(entry + more + [brief(description(record))]) }
+        let members = previous.map { ConfigurationPrinter.changes(from: $0, to: new) } ?? ConfigurationPrinter.text(new)
+        return TextTable.line(entry + more + [members])
     }
 
     static func kind(_ kind: Entry.Kind) -> String {
@@ -74,12 +82,18 @@ package struct LogPrinter: Sendable {
 
     static func description(_ record: Wire.LogRecord) -> String {
         switch (record.command, record.configuration) {
-        case (.single(let operation)?, _): typed(operation)
-        case (.transaction(let transaction)?, _): typed(transaction)
+        case (let command?, _): typed(command)
         case (nil, let configuration?):
             ConfigurationPrinter.text(configuration)
         case (nil, nil) where record.leases != nil: record.leases.map(typed) ?? ""
         case (nil, nil): record.kind == .command ? "(\(record.size) bytes in an unknown format)" : ""
+        }
+    }
+
+    package static func typed(_ command: Command) -> String {
+        switch command {
+        case .single(let operation): typed(operation)
+        case .transaction(let transaction): typed(transaction)
         }
     }
 

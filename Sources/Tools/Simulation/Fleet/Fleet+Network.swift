@@ -296,11 +296,12 @@ extension Fleet {
             switch letter {
             case .message(let message): message.text()
             case .hello: "Hello"
-            case .greeting(let answer): "the answer to Hello: \(answer.map(\.featureLevel))"
+            case .greeting(.success(let hello)): "the answer to Hello, at feature level \(hello.featureLevel)"
+            case .greeting(.failure(let failure)): "the answer to Hello: \(failure.reason)"
             case .forward(let call, let writes): "passes on \(writes.count) writes, call \(call)"
             case .forwarded(let call, let results): "answers \(results.count) writes, call \(call)"
             case .piece(let chunk): "snapshot \(chunk.index), bytes from \(chunk.offset), transfer \(chunk.call)"
-            case .pieceAnswer(let reply): "snapshot: \(reply.result), transfer \(reply.call)"
+            case .pieceAnswer(let reply): "snapshot: \(reply.result.text), transfer \(reply.call)"
             }
         note(to, "\(loss.map { "does not get (\($0))" } ?? "gets") from n\(from): \(text)")
     }

@@ -83,7 +83,7 @@ extension Fleet {
             advanceStart(of: member, .repairing(isStuck: isStuck))
         }
         guard let result = member.repair?.result else { return }
-        note(member.number, turningPoint: true, "ends its repair: \(result)")
+        note(member.number, turningPoint: true, "ends its repair: \(result.text)")
         member.isRepairOrdered = false
         if case .failure(let failure) = result { return advanceStart(of: member, .repaired(failure)) }
         member.repair = nil

@@ -67,12 +67,8 @@ extension Fleet {
             return false
         }
         if sink != nil {
-            for what in member.effects.notes { note(member.number, "\(what)") }
-            for event in member.effects.group.events {
-                note(
-                    member.number, turningPoint: event.isTurningPoint,
-                    event.text { id in members.first { $0.process?.node.identity.member == id }?.label ?? "n\(id.rawValue)" })
-            }
+            for what in member.effects.notes { note(member.number, what.text(naming: label)) }
+            for event in member.effects.group.events { note(member.number, turningPoint: event.isTurningPoint, event.text(naming: label)) }
         }
         for place in member.effects.group.send.indices {
             guard survives(member) else { return false }
@@ -152,10 +148,6 @@ extension Fleet {
             if resets { breakConnection(number) } else { silence(number, for: networkDice.next(below: Interval.keepalive.nanoseconds)) }
         }
     }
-}
-
-extension Machine {
-    fileprivate var label: String { "n\(number)" }
 }
 
 extension Event {

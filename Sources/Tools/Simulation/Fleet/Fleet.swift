@@ -1,6 +1,7 @@
 import Archive
 import Base
 import Consensus
+import Keyspace
 import LogFormat
 import Node
 import Replica
@@ -133,9 +134,15 @@ class Fleet {
 
     // MARK: Telling
 
-    final func note(_ member: Int, turningPoint: Bool = false, _ text: @autoclosure () -> String) {
+    final func note(_ member: Int, turningPoint: Bool = false, _ text: @autoclosure () -> String, command: Command? = nil) {
         guard let sink else { return }
-        sink(TraceLine(at: Instant(nanoseconds: now), member: member, text: text(), isTurningPoint: turningPoint))
+        var line = TraceLine(at: Instant(nanoseconds: now), member: member, text: text(), isTurningPoint: turningPoint)
+        line.command = command
+        sink(line)
+    }
+
+    final func label(of id: MemberID) -> String {
+        members.first { $0.process?.node.identity.member == id }.map { "n\($0.number)" } ?? "n\(id.rawValue)"
     }
 
     final func report(_ checker: String, _ member: Machine, _ what: @autoclosure () -> String) {

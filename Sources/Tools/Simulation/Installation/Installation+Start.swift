@@ -67,13 +67,13 @@ extension Installation {
             guard let process = machine.loaded, archives(machine) else { return }
             beginArchiving(on: machine, for: process.node.identity.cluster)
         case .refuse(let refusal):
-            note(machine, "is refused: \(refusal)")
+            note(machine, "is refused: \(refusal.text)")
             if let id = machine.volume.etcd?.copy.member,
                 members.contains(where: { $0.isLeader && $0.hello(to: id)?.isReceiverRemoved == true })
             {
                 report("membership", machine, "exits with a removed member's data, where it should join again")
             }
-            installer.refused[machine.number] = "\(refusal)"
+            installer.refused[machine.number] = "\(refusal.text)"
             if let remedies = machine.start?.remedies, !remedies.isEmpty { installer.lastRemedies[machine.number] = remedies }
             end(machine, resets: true)
             restart(machine, after: .milliseconds(500))

@@ -51,7 +51,7 @@ extension World {
     }
 
     private func apply(_ condition: Trial.Condition, to member: Machine, _ trial: Trial) {
-        note(member.number, turningPoint: true, "falls ill: \(condition)")
+        note(member.number, turningPoint: true, "falls ill: \(words(of: condition))")
         let number = member.number
         let others = members.map(\.number).filter { $0 != number }
         switch condition {

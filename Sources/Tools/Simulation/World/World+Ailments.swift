@@ -82,7 +82,7 @@ extension World {
         let isOfFollower = [.slowFollower, .hungFollower, .lossyFollower, .laggingFollower].contains(ailment)
         let sick = isOfFollower ? members[leader.number % members.count] : leader
         (patient.member, patient.term) = (sick, leader.last.term)
-        note(sick.number, turningPoint: true, "ailment: \(ailment)")
+        note(sick.number, turningPoint: true, "ailment: \(words(of: ailment))")
         let delay = Interval.milliseconds(100 + networkDice.next(below: 300))
         switch ailment {
         case .slowLeader, .slowFollower: sick.syncDelay = delay

@@ -105,7 +105,7 @@ extension World {
         own.archiver.advance(process.node.replica, own.times, at: moment(of: member))
         process.node.replica.neededByArchive = own.archiver.neededEntry
         for event in exchange(&own.archiver.events, with: []) {
-            note(member.number, "archive: \(event)")
+            note(member.number, "archive: \(event.text)")
             if case .lost(let error) = event { report("archive", member, "reports a loss, though nothing was lost: \(error)") }
         }
         for order in exchange(&own.archiver.orders, with: []) {

@@ -34,7 +34,7 @@ extension World {
         let number = history.invoke(
             process: clients.process[slot], command, member: member, isLocal: freshness == .local, at: Instant(nanoseconds: now))
         statistics.operations += 1
-        note(0, "client \(clients.process[slot]) asks n\(member): \(command), operation \(number)")
+        note(0, "client \(clients.process[slot]) sends operation \(number) to n\(member):", command: command)
         clients.pending.append(
             Clients.Pending(
                 slot: slot, member: member, isWrite: !command.isReadOnly, freshness: freshness,
@@ -154,7 +154,7 @@ extension World {
         default:
             lose(number)
         }
-        note(0, "operation \(number): \(result)")
+        note(0, "operation \(number): \(result.text)")
     }
 
     /// Linearizable operations follow each other as they do in real time: what begins after another ended sees no

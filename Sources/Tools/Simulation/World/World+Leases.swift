@@ -43,7 +43,7 @@ extension World {
     }
 
     func give(_ result: Answer.Result, toHolder number: Int, asked: UInt64, leapt before: UInt64, of member: Machine) {
-        note(member.number, "answers holder \(number), who has lease \(holders[number].lease): \(result)")
+        note(member.number, "answers holder \(number), who has lease \(holders[number].lease): \(result.text)")
         guard case .outcome(let outcome) = result, !outcome.isOutOfSpace else { return holders[number].lose() }
         holders[number].isAsking = false
         var complaint: String?

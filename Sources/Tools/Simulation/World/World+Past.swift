@@ -85,7 +85,7 @@ extension World {
             readBack(outcome, at: member)
         default: break
         }
-        if !isRight { report("past-revision", member, "says of \(key) at revision \(revision), where it was not so: \(outcome)") }
+        if !isRight { report("past-revision", member, "says of \(key) at revision \(revision), where it was not so: \(outcome.text)") }
     }
 }
 

@@ -107,9 +107,9 @@ extension World {
         case .wait, .run: break
         case .hold, .startOver: report("false-hold", member, "gives way, although no other cluster exists")
         case .refuse(let refusal):
-            guard member.recovered?.identity.member == member.id else { return stayOut(member, "\(refusal)") }
+            guard member.recovered?.identity.member == member.id else { return stayOut(member, "\(refusal.text)") }
             // An operator looks into it, and starts it again.
-            note(member.number, turningPoint: true, "must not start: \(refusal)")
+            note(member.number, turningPoint: true, "must not start: \(refusal.text)")
             end(member, resets: true)
             restart(member, after: member.downTime)
         case .fail(let failure):

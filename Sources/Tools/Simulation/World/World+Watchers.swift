@@ -95,7 +95,7 @@ extension World {
         options.progressInterval =
             client.isEtcd ? [nil, .milliseconds(300)][Int(client.dice.next(below: 2))] : plan.replicaLimits.watch.progressInterval
         options.outlivesLeader = client.isEtcd && client.call.isMultiple(of: 2)
-        note(member.number, "is asked for watch \(feed.id) of \(checker.request.keys) from revision \(first) on")
+        note(member.number, "is asked for watch \(feed.id) of \(checker.request.keys.text) from revision \(first) on")
         let applied = member.process?.node.replica.revision ?? 0
         tell(member, client.stream.begin(&feed, checker.request, present: feed.start == 0 ? first - 1 : applied, options))
         client.watches[place].wantsProgress = options.progressInterval != nil
