@@ -56,7 +56,7 @@ public struct AppliedTimes: Sendable {
         if wallMs > nextTurnDueMs { committedBeforePause = committedAtLastTurn }
         committedAtLastTurn = replica.knownCommit
         // A lone member sends no heartbeats, so its turns may be far apart.
-        nextTurnDueMs = replica.configuration.members.count > 1 ? wallMs + replica.electionTimeout.lowerBound.milliseconds : .max
+        nextTurnDueMs = replica.memberCount > 1 ? wallMs + replica.electionTimeout.lowerBound.milliseconds : .max
         let next = (marks.last?.index ?? 0).next
         let isPrompt = next > committedBeforePause && wallMs <= backlog?.dueMs ?? .max
         let isOwn = isLeader && isPrompt && replica.term(at: next) == replica.term
@@ -78,7 +78,7 @@ public struct AppliedTimes: Sendable {
     }
 
     private mutating func noteBacklog(_ replica: borrowing Replica, wallMs: UInt64) {
-        let isShared = replica.configuration.members.count > 1 && replica.limits.sabotage != .slowLeaderOnTime
+        let isShared = replica.memberCount > 1 && replica.limits.sabotage != .slowLeaderOnTime
         guard isShared, replica.appliedIndex < replica.knownCommit else {
             backlog = nil
             return

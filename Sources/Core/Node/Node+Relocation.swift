@@ -85,7 +85,9 @@ extension Node {
 
     mutating func searchForPeers(into effects: inout NodeEffects) {
         guard relocation.searchAt != .never else { return }
-        relocation.detours.removeAll { [peers] detour in !peers.contains { $0.id == detour.peer && $0.address == detour.configured } }
+        if !relocation.detours.isEmpty {
+            relocation.detours.removeAll { [peers] detour in !peers.contains { $0.id == detour.peer && $0.address == detour.configured } }
+        }
         guard now >= relocation.searchAt else { return }
         relocation.announced.removeAll { [peers] told in
             !peers.contains { $0.id == told.peer && $0.address.endpointAddress != told.address.endpointAddress }

@@ -8,6 +8,7 @@ extension Replica {
     public var id: MemberID { core.raft.id }
     public var view: View { core.raft.view }
     public var configuration: Configuration { core.raft.configuration }
+    public var memberCount: Int { core.raft.memberCount }
     public var configurationIndex: Index { core.raft.configurationIndex }
     public var configurationChanges: Int { core.raft.configurationChanges }
     public var role: Role { core.raft.role }

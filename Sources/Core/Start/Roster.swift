@@ -47,7 +47,7 @@ struct Roster: Sendable {
 
     private var all: [Contact] = []
 
-    var contacts: [Contact] { all.filter { $0.role != .ownFormerAddress } }
+    var contacts: [Contact] { all.contains { $0.role == .ownFormerAddress } ? all.filter { $0.role != .ownFormerAddress } : all }
     var ownFormerAddress: Contact? { all.first { $0.role == .ownFormerAddress } }
     var answers: [PeerAnswer] { contacts.compactMap { contact in contact.hello.map { PeerAnswer(contact, $0) } } }
     var busyAnswers: [PeerAnswer] { contacts.compactMap(\.busyAnswer) }

@@ -6,6 +6,9 @@ public struct WatchSet: Sendable {
     private(set) var watchers: Watchers
     private var rights: WatchRights
     var workPerTurn: Int
+    /// Whether the last turn left work that only its budget held back. Stored like `deadline`, since a getter would copy the whole set.
+    public private(set) var hasMore = false
+    public private(set) var deadline = Instant.never
 
     public init(_ limits: WatchLimits) {
         watchers = Watchers(limits)
@@ -16,9 +19,6 @@ public struct WatchSet: Sendable {
     public var count: Int { watchers.table.count }
     public var unsyncedCount: Int { count - watchers.table.syncedCount }
     public var pendingEvents: Int { watchers.outbox.eventCount }
-    /// Whether the last turn left work that only its budget held back.
-    public var hasMore: Bool { watchers.hasMore || rights.hasMore }
-    public var deadline: Instant { min(watchers.deadline, rights.deadline) }
     /// When the next pass over the history starts; `never` if no watcher waits for one.
     public var nextPass: Instant { watchers.passes.deadline }
 
@@ -34,5 +34,7 @@ public struct WatchSet: Sendable {
         watchers.note(isFollowing: isFollowing, lagsByDisk: lagsByDisk, now: now)
         watchers.tell(keyspace, now: now, into: &news)
         rights.screen(&news, of: &watchers, keyspace, now: now, work: workPerTurn)
+        hasMore = watchers.hasMore || rights.hasMore
+        deadline = min(watchers.deadline, rights.deadline)
     }
 }

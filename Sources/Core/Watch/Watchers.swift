@@ -43,7 +43,7 @@ struct Watchers: Sendable {
         return !outbox.isEmpty || synced.isBehind(applied) || isCatchingUp || hasChores
     }
 
-    var deadline: Instant { min(passes.deadline, reports.deadline, dismissal.deadline) }
+    @inline(__always) var deadline: Instant { min(passes.deadline, reports.deadline, dismissal.deadline) }
 
     func progress(of id: WatchID) -> UInt64? {
         outbox.isEmpty && table.contains(id) && table[id].place == .synced ? synced.progress(of: table[id]) : nil

@@ -13,7 +13,8 @@ public final class DiskExecutor: Sendable {
     /// The path, for messages.
     public let path: String
     private let directory: Descriptor
-    private let files = Mutex<[DiskFile: Descriptor]>([:])
+    /// Searching from the newest is cheaper than hashing.
+    private let files = Mutex<[(file: DiskFile, descriptor: Descriptor)]>([])
     private let directWriter = DirectWriter()
     /// Its memory holds only zeros.
     private let zeroWriter = Mutex(DirectFile(memoryBytes: zeroBytes))
@@ -90,13 +91,13 @@ public final class DiskExecutor: Sendable {
     }
 
     private func open(_ file: DiskFile, creating: Bool = false) throws(DiskError) -> Descriptor {
-        if let known = files.withLock({ $0[file] }) { return known }
+        if let known = files.withLock({ $0.last { $0.file == file }?.descriptor }) { return known }
         let number = open(file, flags: O_RDWR | (creating ? O_CREAT : 0))
         guard number >= 0 else { throw failure("open", file) }
         let opened = Descriptor(number, name: file.name)
         files.withLock { files in
             if files.count >= Self.maxOpenFiles { files.removeAll(keepingCapacity: true) }
-            files[file] = opened
+            files.append((file, opened))
         }
         return opened
     }
@@ -117,7 +118,7 @@ public final class DiskExecutor: Sendable {
     }
 
     private func forget(_ names: [DiskFile]) {
-        files.withLock { files in for name in names { files[name] = nil } }
+        files.withLock { $0.removeAll { names.contains($0.file) } }
         directWriter.forget(names)
         zeroWriter.withLock { _ = $0.forget(names) }
         segmentWriter.forget(names)

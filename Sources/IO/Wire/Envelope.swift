@@ -20,7 +20,8 @@ struct Envelope {
     init?(_ message: Bytes, taking field: Int, most: Int = Envelope.maxElements) {
         var reader = ByteReader(message)
         /// What stands between the elements, in runs: one run, in front, from every writer that keeps the order.
-        var runs: [Range<Int>] = []
+        var run = 0..<0
+        var earlierRuns: [Range<Int>] = []
         do {
             while !reader.isAtEnd {
                 let start = reader.offset
@@ -30,19 +31,18 @@ struct Envelope {
                     elements.append(try reader.readLengthDelimited())
                 } else {
                     try reader.skip(type)
-                    if let last = runs.last, last.upperBound == start {
-                        runs[runs.count - 1] = last.lowerBound..<reader.offset
-                    } else {
-                        runs.append(start..<reader.offset)
-                    }
+                    let continues = run.upperBound == start
+                    if !continues, !run.isEmpty { earlierRuns.append(run) }
+                    run = (continues ? run.lowerBound : start)..<reader.offset
                 }
             }
         } catch {
             return nil
         }
-        if runs.count <= 1 {
-            rest = runs.first.map { message[$0] } ?? Bytes()
+        if earlierRuns.isEmpty {
+            rest = run.isEmpty ? Bytes() : message[run]
         } else {
+            let runs = earlierRuns + [run]
             var joined = ByteWriter(capacity: runs.reduce(0) { $0 + $1.count })
             for run in runs { joined.write(message[run]) }
             rest = joined.finish()

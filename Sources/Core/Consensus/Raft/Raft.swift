@@ -210,6 +210,8 @@ public struct Raft: ~Copyable {
     /// The index of its entry; zero for the one that the cluster started with.
     public var configurationIndex: Index { configurations[configurations.count - 1].index }
 
+    /// Cheaper than a copy of the configuration.
+    public var memberCount: Int { configurations[configurations.count - 1].configuration.members.count }
     public var hasOtherVoters: Bool { electorate.voters.count > (electorate.includesSelf ? 1 : 0) }
     /// Members that were removed and that this leader still speaks to, so that they hear of it.
     public var departing: [MemberID] { peers.filter { $0.farewell != nil }.map(\.id) }

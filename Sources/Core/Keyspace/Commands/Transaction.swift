@@ -37,7 +37,7 @@ public struct Transaction: Hashable, Sendable {
     var neededLevel: FeatureLevel { steps.reduce(.first) { max($0, $1.neededLevel) } }
 
     /// Every key that either branch may append to.
-    var keysAppendedTo: [Bytes] { steps.flatMap(\.keysAppendedTo) }
+    var keysAppendedTo: [Bytes] { operations.flatMap(\.keysAppendedTo) + otherwise.flatMap(\.keysAppendedTo) }
 
     /// Comparisons and operations of both branches, those of transactions within it included.
     public var stepCount: Int {

@@ -33,7 +33,6 @@ struct CostlyWrite {
         }
         if let command {
             weight = command.readsPast ? Self.weightOfPast : 1
-            updatesOneKey = command.updatesOneKey
             grantsAllowance =
                 given == nil && !request.body.isForwarded && request.caller != .member
                 && command.needsAllowance(inSession: proposal.sessionID != 0)
@@ -42,6 +41,7 @@ struct CostlyWrite {
         work = min(given ?? (grantsAllowance ? limits.leastWork : 0), Self.mostWork)
         if given == nil { estimate(request, command, on: replica, limits) }
         guard work >= limits.leastWork else { return nil }
+        updatesOneKey = command?.updatesOneKey == true
     }
 
     /// Called again after a wait, during which the store may have grown.
