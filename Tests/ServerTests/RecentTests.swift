@@ -2,6 +2,8 @@ import Base
 import Consensus
 import DequeModule
 import EventLoop
+import Health
+import Node
 import Testing
 import Wire
 
@@ -41,13 +43,36 @@ struct RecentTests {
         var totals = LoadHistory.Totals(time: .zero)
         for second in 1...UInt64(7_200) {
             totals.time = .zero + .seconds(second)
-            totals.writes += 3
+            totals.results.writes += 3
+            totals.results.failures += 1
             totals.syncs.note(.microseconds(150))
             if history.isDue(wallMs: second * 1_000 + 300) { history.add(totals, wallMs: second * 1_000 + 300) }
         }
         #expect(history.samples.count == 720)
         #expect(
             history.samples[0]
-                == .init(timeMs: 3_605_000, durationMs: 5_000, reads: 0, writes: 15, requests: [], commits: [], syncs: [0, 5]))
+                == .init(
+                    timeMs: 3_605_000, durationMs: 5_000, results: .init(writes: 15, failures: 5), requests: [], commits: [], syncs: [0, 5])
+        )
+    }
+
+    @Test("A sample holds the worst verdict of its own period")
+    func verdicts() {
+        var history = LoadHistory(at: .zero, wallMs: 0)
+        for (period, levels) in [[ClusterHealth.Level.healthy, .down, .degraded], [], [.healthy]].enumerated() {
+            for level in levels { history.note(ClusterHealth(level, title: "", reason: "", advice: "")) }
+            history.add(LoadHistory.Totals(time: .zero), wallMs: UInt64(period + 1) * LoadHistory.periodMs)
+        }
+        #expect(history.samples.map(\.verdict?.level) == [.down, nil, .healthy])
+    }
+
+    @Test("Connections that come and go do not displace the start of an outage")
+    func flapping() {
+        var journal = EventJournal()
+        journal.add(.health, "finds the cluster down")
+        for _ in 1...600 {
+            for note in [PeerNote.connected(2), .disconnected(2)] { journal.note(note) { _ in "n2" } }
+        }
+        #expect(journal.events.count == 500 && journal.events[0].text == "finds the cluster down")
     }
 }

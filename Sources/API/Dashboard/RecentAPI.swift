@@ -1,5 +1,6 @@
 import Base
 import EventLoop
+import Health
 import Platform
 import Server
 import Wire
@@ -17,10 +18,11 @@ enum RecentAPI {
 
     static func samples(_ call: Call, _ history: LoadHistory) {
         let scales: JSONObject = ["period_ms": LoadHistory.periodMs, "bounds_us": Durations.bounds.map { $0.nanoseconds / 1_000 }]
-        respond(to: call, with: history.samples, as: "samples", beside: scales) {
-            [
-                "time_ms": $0.timeMs, "duration_ms": $0.durationMs, "reads": $0.reads, "writes": $0.writes, "request": $0.requests,
-                "commit": $0.commits, "fsync": $0.syncs,
+        respond(to: call, with: history.samples, as: "samples", beside: scales) { sample in
+            let health = sample.verdict.map { ["level": $0.level.name, "priority": $0.priority] as JSONObject }
+            return sample.results.fields + [
+                "time_ms": sample.timeMs, "duration_ms": sample.durationMs, "request": sample.requests, "commit": sample.commits,
+                "fsync": sample.syncs, "health": health,
             ]
         }
     }

@@ -33,6 +33,9 @@ static const page_file files[] = {
     {"editor.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/editor.js"
     , 0}},
+    {"experiments.js", (const unsigned char[]){
+#embed "../../API/Dashboard/page/experiments.js"
+    , 0}},
     {"feed.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/feed.js"
     , 0}},
@@ -41,6 +44,9 @@ static const page_file files[] = {
     , 0}},
     {"folder.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/folder.js"
+    , 0}},
+    {"guide.js", (const unsigned char[]){
+#embed "../../API/Dashboard/page/guide.js"
     , 0}},
     {"health.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/health.js"
@@ -74,6 +80,9 @@ static const page_file files[] = {
     , 0}},
     {"load.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/load.js"
+    , 0}},
+    {"locks.js", (const unsigned char[]){
+#embed "../../API/Dashboard/page/locks.js"
     , 0}},
     {"log.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/log.js"
@@ -113,6 +122,9 @@ static const page_file files[] = {
     , 0}},
     {"sides.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/sides.js"
+    , 0}},
+    {"step.js", (const unsigned char[]){
+#embed "../../API/Dashboard/page/step.js"
     , 0}},
     {"story.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/story.js"

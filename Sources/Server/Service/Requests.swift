@@ -31,6 +31,7 @@ final class Requests {
     /// Pending requests that count toward the clients' waiting time.
     private(set) var timed = 0
     private(set) var counts: (reads: UInt64, writes: UInt64, answered: UInt64) = (0, 0, 0)
+    private(set) var results = RequestResults()
     private(set) var pendingWrites = 0
     /// Requests that failed because the cluster was unavailable or too slow.
     private(set) var unserved = (reads: 0, writes: 0)
@@ -134,6 +135,7 @@ final class Requests {
     private func note(_ result: Answer.Result, of kind: Kind) {
         (timed, counts.answered) = (timed - 1, counts.answered &+ 1)
         if kind == .write { pendingWrites -= 1 }
+        if kind != .lease { results.count(result, isWrite: kind == .write) }
         guard case .failed(let failure) = result, [.unavailable, .unknown, .deadlineExceeded].contains(failure.code) else { return }
         if kind == .write { unserved.writes += 1 } else if kind == .read { unserved.reads += 1 }
     }

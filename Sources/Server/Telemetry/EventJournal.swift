@@ -13,6 +13,9 @@ struct EventJournal {
     static let capacity = 500
     static let maxTextBytes = 400
     private static let refusalPause = Interval.seconds(600)
+    /// The dashboard knows these words too.
+    private static let connects = "connects to "
+    private static let disconnects = "loses its connection to "
 
     private(set) var events = Deque<NotableEvent>()
     /// As of the last event.
@@ -26,8 +29,14 @@ struct EventJournal {
         let text = String(decoding: text.utf8.prefix(Self.maxTextBytes), as: UTF8.self)
         // Retries must not push the start of an outage out.
         guard text != events.last?.text else { return }
-        if events.count == Self.capacity { events.removeFirst() }
+        if events.count == Self.capacity { makeRoom() }
         events.append(NotableEvent(timeMs: wallMilliseconds(), kind: kind.rawValue, text: text, isWarning: isWarning))
+    }
+
+    /// Connections that come and go during an outage may take half of the journal, so that the outage stays in it.
+    private mutating func makeRoom() {
+        let connections = events.indices.filter { events[$0].text.hasPrefix(Self.connects) || events[$0].text.hasPrefix(Self.disconnects) }
+        events.remove(at: connections.count > Self.capacity / 2 ? connections[0] : 0)
     }
 
     mutating func note(members summary: String) {
@@ -67,8 +76,8 @@ struct EventJournal {
 
     mutating func note(_ note: PeerNote, naming name: (MemberID) -> String) {
         switch note {
-        case .connected(let id): add(.member, "connects to \(name(id))")
-        case .disconnected(let id): add(.member, "loses its connection to \(name(id))", isWarning: true)
+        case .connected(let id): add(.member, Self.connects + name(id))
+        case .disconnected(let id): add(.member, Self.disconnects + name(id), isWarning: true)
         default: break
         }
     }

@@ -1,14 +1,14 @@
 import Base
 import DequeModule
 import EventLoop
+import Health
 
 /// An hour of what the dashboard's charts show of one member.
 public struct LoadHistory: Sendable {
     /// Counts since the member started.
     struct Totals {
         var time: Instant
-        var reads: UInt64 = 0
-        var writes: UInt64 = 0
+        var results = RequestResults()
         var requests = Durations()
         var commits = Durations()
         var syncs = Durations()
@@ -19,11 +19,18 @@ public struct LoadHistory: Sendable {
         /// The period's end: a multiple of `periodMs`, so that the samples of different members can be added.
         public var timeMs: UInt64
         public var durationMs: UInt64
-        public var reads: UInt64
-        public var writes: UInt64
+        public var results: RequestResults
         public var requests: [UInt32]
         public var commits: [UInt32]
         public var syncs: [UInt32]
+        /// This member's worst verdict in the period. Nil if it followed a leader, whose verdict counts.
+        public var verdict: Verdict?
+    }
+
+    /// As in `ClusterHealth`, without the texts.
+    public struct Verdict: Equatable, Sendable {
+        public var level: ClusterHealth.Level
+        public var priority: UInt32
     }
 
     public static let periodMs: UInt64 = 5_000
@@ -32,6 +39,7 @@ public struct LoadHistory: Sendable {
     private var kept = Deque<Sample>()
     private var last: Totals
     private var period: UInt64
+    private var worst: Verdict?
 
     init(at now: Instant, wallMs: UInt64) {
         last = Totals(time: now)
@@ -42,15 +50,20 @@ public struct LoadHistory: Sendable {
 
     func isDue(wallMs: UInt64) -> Bool { wallMs / Self.periodMs != period }
 
+    mutating func note(_ health: ClusterHealth) {
+        if health.level.rawValue >= worst?.level.rawValue ?? 0 { worst = Verdict(level: health.level, priority: health.priority) }
+    }
+
     mutating func add(_ totals: Totals, wallMs: UInt64) {
         period = wallMs / Self.periodMs
         if kept.count == Self.capacity { kept.removeFirst() }
         kept.append(
             Sample(
                 timeMs: period * Self.periodMs, durationMs: max(1, (totals.time - last.time).milliseconds),
-                reads: totals.reads - last.reads, writes: totals.writes - last.writes,
+                results: totals.results.since(last.results),
                 requests: Self.growth(from: last.requests, to: totals.requests),
-                commits: Self.growth(from: last.commits, to: totals.commits), syncs: Self.growth(from: last.syncs, to: totals.syncs)))
+                commits: Self.growth(from: last.commits, to: totals.commits), syncs: Self.growth(from: last.syncs, to: totals.syncs),
+                verdict: worst.take()))
         last = totals
     }
 

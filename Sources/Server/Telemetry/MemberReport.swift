@@ -54,6 +54,7 @@ public struct MemberReport: Sendable {
         public var damages = 0
         public var reads: UInt64 = 0
         public var writes: UInt64 = 0
+        public var results = RequestResults()
         public var leaderChanges: UInt64 = 0
         /// Requests that were refused because of their callers.
         public var unauthenticated: UInt64 = 0

@@ -103,8 +103,7 @@ public final class Telemetry {
     private var loadTotals: LoadHistory.Totals {
         var requests = server.durations(of: keyMethods)
         for (route, durations) in routes where route.contains("/kv/") || route.contains("/keys/") { requests.add(durations.total) }
-        let (reads, writes, _) = store.requests.counts
-        return .init(time: loop.now, reads: reads, writes: writes, requests: requests, commits: commits.durations, syncs: disk.syncs)
+        return .init(time: loop.now, results: store.requests.results, requests: requests, commits: commits.durations, syncs: disk.syncs)
     }
 
     private func recordMembers() {
@@ -121,7 +120,9 @@ public final class Telemetry {
         let status = cluster.status()
         // Every start and every election would be an outage otherwise.
         guard let health = status.health, !status.leader.isEmpty || cluster.hasLostLeader else { return }
-        if health.title != HealthCheck.electing { cluster.journal.note(health) }
+        guard health.title != HealthCheck.electing else { return }
+        cluster.journal.note(health)
+        loadHistory.note(health)
     }
 
     /// A client's call has ended.
@@ -178,6 +179,7 @@ public final class Telemetry {
         var report = MemberReport(status: store.cluster.status(), counters: .init(damages: damages))
         (report.counters.reads, report.counters.writes, report.counters.answered) = store.requests.counts
         (report.counters.unauthenticated, report.counters.denied) = store.gate.counters
+        report.counters.results = store.requests.results
         report.counters.overQuota = store.requests.throttle.refusalCount
         report.counters.leaderChanges = store.cluster.leaderChanges
         report.tlsFailures = TLSLedger.shared(on: loop).failures

@@ -40,6 +40,14 @@ def test_biome_finds_nothing(rig):
     rig.run(TOOL, "lint", status=0)
 
 
+def test_the_dashboards_typed_modules_pass_strict_checks(rig):
+    modules = [path for path in (ROOT / "Sources/API/Dashboard/page").glob("*.js") if path.read_text().startswith("// @ts-check")]
+    listed = re.search(r"page/\{(.*?)\}", (ROOT / "biome.json").read_text())[1].split(",")
+    assert {path.stem for path in modules} == set(listed)
+    # The later --typeRoots counts, and keeps Node's declarations out.
+    rig.run(TOOL, "tsc", "--typeRoots", rig.directory, "--allowJs", "--strict", "--noEmit", "--target", "esnext", *modules, status=0)
+
+
 def test_the_tarball_has_the_releases_version_and_no_dependencies(project):
     installed = project / "node_modules/swiftwater"
     assert json.loads((installed / "package.json").read_text())["version"] == "1.2.3+4.05"

@@ -16,7 +16,7 @@ SCREENS = {"desktop": {"width": 1440, "height": 900}, "phone": {"width": 390, "h
 
 # Only the grid of log entries and the tables of Top may scroll sideways.
 OUT_OF_REACH = """() => [...document.querySelectorAll(
-  ':is(nav a, button, input, select, td, .panel):not(#logs *, #view-top table *)')]
+  ':is(nav a, button, input, select, td, .panel):not(.logs *, #view-top table *)')]
   .filter((node) => node.getBoundingClientRect().right > innerWidth).map((node) => node.outerHTML.slice(0, 80))"""
 
 

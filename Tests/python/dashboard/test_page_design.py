@@ -15,7 +15,7 @@ def test_charts_have_axes_units_percentiles_and_a_readout(page, members):
     def reads(chart, pattern):
         members[0].v1("kv/set", {"key": "load", "value": {"data": "x"}})
         return re.fullmatch(pattern, chart.locator("figcaption").text_content())
-    page.until(lambda: reads(rates, r"writes [1-9][\d.]*/sreads [\d.]+/s"), rates.inner_text)
+    page.until(lambda: reads(rates, r"writes [1-9][\d.]*/sreads [\d.]+/sfailures [\d.]+/s"), rates.inner_text)
     for chart in latencies:
         page.until(lambda chart=chart: reads(chart, r"(p(50|95|99) [\d.]+ m?s){3}"), chart.inner_text)
         true(re.fullmatch(r"0( [\d.]+ m?s){2,}( \d\d:\d\d:\d\d){2,}", " ".join(chart.locator("text").all_text_contents())),
@@ -56,7 +56,7 @@ def test_the_time_bar_stands_only_where_it_works(page):
     for view in VIEWS:
         page.view(view)
         page.page.wait_for_selector(f"#view-{view}")
-        equal((view, page.page.is_visible("#time")), (view, view in ("cluster", "log", "keys")))
+        equal((view, page.page.is_visible("#time")), (view, view in ("cluster", "log", "keys", "lab")))
 
 
 def test_each_view_fits_a_desktop_and_a_phone_light_and_dark(page, members):

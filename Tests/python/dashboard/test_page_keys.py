@@ -97,3 +97,23 @@ def test_the_keys_go_back_in_time_too(page, members):
     equal(page.page.locator("#keys button").count(), 0)
     page.page.click("#now")
     page.until(lambda: page.text("#keys-note").startswith("2 keys ·"), "and now is there")
+
+
+def test_the_leases_view_shows_who_holds_a_lock_and_who_waits(page, members):
+    """The order of arrival counts, not that of the keys."""
+    def contend(lease, value):
+        members[0].v1("lease/grant", {"id": lease, "ttl_ms": 600_000}).raise_for_status()
+        members[0].v1("kv/set", {"key": f"jobs/<b>/{lease:x}", "value": {"data": value}, "lease": lease}).raise_for_status()
+    contend(43, "<i>host</i>"), contend(42, ""), contend(41, "")
+    members[0].v1("kv/set", {"key": "service/address", "value": {"data": "x"}, "lease": 43}).raise_for_status()
+    page.view("leases")
+
+    def shown():
+        return [row.split("\t") for row in page.page.locator("#locks tbody tr").evaluate_all(
+            "(rows) => rows.map((row) => [...row.querySelectorAll('th, span')].map((node) => node.textContent).join('\\t'))")]
+    page.until(lambda: shown() == [["jobs/<b>", '"<i>host</i>", lease 43', "lease 42", "lease 41"]], shown)
+    members[0].v1("lease/revoke", {"id": 43}).raise_for_status()
+    page.until(lambda: shown() == [["jobs/<b>", "lease 42", "lease 41"]], shown)
+    for lease in 41, 42:
+        members[0].v1("lease/revoke", {"id": lease}).raise_for_status()
+    page.until(page.page.locator("#locks").is_hidden, "no lock is left")

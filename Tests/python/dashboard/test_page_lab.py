@@ -153,56 +153,61 @@ def test_the_field_shows_what_others_have_cut(page, cluster):
     page.until(lambda: [side(page, name) for name in cluster.names] == ["A"] * 5, "and healed")
 
 
-def test_a_member_is_stopped_and_started_from_the_page(page, cluster):
+def press(page, name, button):
+    page.page.locator("#lab-ring").get_by_role("button", name=name).click()
+    page.until(lambda: page.text("#one h2") == name, f"{name} is chosen")
+    page.page.locator("#one").get_by_role("button", name=button, exact=True).click()
+
+
+def on_the_ring(page, name):
+    return page.page.locator(f"#lab-ring [aria-label={name}] text").all_text_contents()
+
+
+def test_a_member_is_stopped_and_started_from_the_ring(page, cluster):
     old = cluster.leader()
-    page.until(lambda: page.page.locator("#processes tbody tr").count() == 5, "five processes")
-    row = page.page.locator("#processes tbody tr", has_text=old)
-    number = cluster.process_ids()[old]
-    equal(row.locator("td").first.inner_text(), f"running, {number}")
-    page.page.get_by_role("button", name=f"Stop {old}").click()
-    page.until(lambda: row.locator("td").first.inner_text() == "stopped", "it is stopped")
+    number, term = cluster.process_ids()[old], cluster.status()[old]["term"]
+    press(page, old, "Stop")
+    page.until(lambda: on_the_ring(page, old) == [old, f"term {term}", "stopped"], lambda: on_the_ring(page, old))
     true(cluster.leader() != old, "another leads")
+    page.until(lambda: f"{cluster.leader()} becomes leader" in page.text("#lab-events"), "the election is told beside the button")
     page.view("cluster")
     page.until(lambda: page.roles().get(old) == "unreachable", "the cluster's view shows it")
+    true("no data" not in page.page.text_content("#ring"), "a stopped member keeps its last term")
     page.view("lab")
-    row.get_by_role("button", name="Start").click()
-    page.until(lambda: row.locator("td").first.inner_text().startswith("running"), "it runs")
+    press(page, old, "Start")
+    page.until(lambda: page.text("#process") == f"running, PID {cluster.process_ids().get(old)}", "it runs")
     true(cluster.process_ids()[old] != number, "as another process")
     page.until(lambda: cluster.status()[old].get("role") == "follower", "and follows")
 
 
 def test_a_frozen_member_goes_on(page, cluster):
     name = others(cluster, cluster.leader())[0]
-    row = page.page.locator("#processes tbody tr", has_text=name)
-    row.get_by_role("button", name="Freeze").click()
-    page.until(lambda: row.locator("td").first.inner_text().startswith("frozen"), "it is frozen")
-    row.get_by_role("button", name="Resume").click()
-    page.until(lambda: row.locator("td").first.inner_text().startswith("running"), "it goes on")
+    press(page, name, "Freeze")
+    page.until(lambda: "frozen" in on_the_ring(page, name), "it is frozen")
+    press(page, name, "Resume")
+    page.until(lambda: page.text("#process").startswith("running"), "it goes on")
     page.until(lambda: cluster.status()[name].get("role") == "follower", "and follows")
 
 
-def test_the_experiments_stop_and_start_members(page, cluster):
-    page.page.locator("summary", has_text="Stop a follower").click()
-    open_one = page.page.locator("details[open]")
-    for gone, button in enumerate(["Stop a follower", "Stop the leader"]):
-        cluster.leader()
-        page.until(lambda button=button: not open_one.get_by_role("button", name=button).is_disabled(), "the button can be used")
-        open_one.get_by_role("button", name=button).click()
-        page.until(lambda gone=gone: page.page.locator("#processes tbody tr.gone").count() == gone + 1, f"{gone + 1} are gone")
-    true(cluster.leader(), "three of five still elect")
-    open_one.get_by_role("button", name="Start all members").click()
-    page.until(lambda: page.page.locator("#processes tbody tr.gone").count() == 0, "all run")
-    page.until(lambda: all(member["reachable"] for member in cluster.status().values()), "and answer")
+def test_a_member_is_timed_out_and_loses_a_message_by_keyboard(page, cluster):
+    name = others(cluster, cluster.leader())[-1]
+    page.page.press(f"#lab-ring [aria-label={name}]", "Enter")
+    page.until(lambda: page.text("#one h2") == name, f"{name} is chosen")
+    page.page.get_by_role("button", name="Time out", exact=True).press("Enter")
+    page.until(lambda: f"{name} has no leader and starts a pre-vote" in page.text("#lab-events"), "its timer runs out")
+    page.page.select_option("#one select", "TimeoutNow")
+    page.page.get_by_role("button", name="Drop the next one").press("Enter")
+    page.until(lambda: f"{name} drops its next 1 TimeoutNow" in page.text("#cuts"), "the order is listed")
 
 
 def test_the_last_member_that_runs_is_not_stopped_from_here(page, cluster):
     for name in cluster.names[1:]:
         cluster.of_process("stop", name)
-    page.until(lambda: page.page.locator("#processes tbody tr.gone").count() == 4, "four are gone")
-    true(page.page.get_by_role("button", name="Stop n1").is_disabled(), "the fifth cannot be stopped")
-    for name in cluster.names[1:]:
-        cluster.of_process("restart", name)
-    cluster.leader()
+    page.until(lambda: page.page.text_content("#lab-ring").count("stopped") == 4, "four are gone")
+    page.until(page.page.locator("#one [value=stop]").is_disabled, "the fifth cannot be stopped")
+    equal(page.text("#one h2"), "n1")
+    page.page.click("#heal")
+    page.until(lambda: "all 5" in page.text("#summary"), "healing starts the others")
 
 
 def test_a_finger_drags_and_taps(browser, cluster):

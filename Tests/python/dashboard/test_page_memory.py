@@ -35,6 +35,57 @@ def test_the_page_opens_with_earlier_events_and_load(request, browser, cluster):
         shows_the_verdict(page, cluster, member, "Degraded")
 
 
+def test_an_outage_shows_as_failures_and_shade_both_live_and_remembered(request, browser, cluster):
+    member, *others = cluster.members
+    address = f"http://{member.endpoint}"
+
+    def fail_to_write():
+        return httpx.post(f"{address}/v1/kv/set", json={"key": "k", "value": {"data": "v"}}, timeout=60).status_code == 503
+
+    def shows_the_outage(page):
+        """Returns whether the chart of requests has failures above zero, and no writes."""
+        chart = page.page.locator(".chart").first
+        heights = chart.evaluate("""(chart) => [0, 2].map((place) => [...chart.querySelectorAll(`svg .series-${place} > *`)]
+            .flatMap((node) => (node.points ? [...node.points].map(({ y }) => y) : node.cy ? [node.cy.baseVal.value] : [])))""")
+        zero = chart.locator("text.y").first.evaluate("(node) => node.y.baseVal[0].value")
+        assert all(abs(height - zero) < 0.1 for height in heights[0]), "the chart shows writes"
+        return any(height < zero - 1 for height in heights[1]) and chart.locator("rect.down").count()
+
+    with open_page(browser, address, request) as live:
+        live.until(lambda: "all 3" in live.text("#summary"), "the page hears all")
+        others[0].kill()
+        live.until(live.page.locator(".chart rect.degraded").count, "the degraded period is shaded")
+        others[1].kill()
+        live.until(lambda: "No majority" in live.text("#health"), "the majority is lost")
+        live.until(lambda: fail_to_write() and shows_the_outage(live), "the live chart shows the outage")
+
+    def samples():
+        return httpx.get(f"{address}/v1/cluster/samples", timeout=60).json()["samples"]
+    results = httpx.get(f"{address}/v1/cluster/status", timeout=60).json()["results"]
+    eventually(lambda: {name: sum(each[name] for each in samples()) for name in results} == results, "samples count what the status counts")
+    cluster.start()
+    cluster.wait_until_ready()
+    with open_page(browser, address, request) as later:
+        later.page.get_by_text("5 min", exact=True).first.click()
+        later.until(lambda: later.page.locator(".chart text.y").count() and shows_the_outage(later), "the remembered chart shows it too")
+        events = later.page.locator("#happened li")
+        later.until(events.filter(has_text="finds the cluster down").count, "the outage is among the events")
+        assert events.filter(has_text="loses its connection").count() == 1
+
+
+def test_connections_that_come_and_go_are_one_line(page):
+    rows = page.page.evaluate("""async () => {
+      const { fold } = await import('./story.js');
+      const told = (time, name, words, tone) => ({ time, name, words, tone, isRecalled: true });
+      const flapping = (from) => Array.from({ length: 50 }, (_, round) => ['n1', 'n2'].flatMap((name) => [
+        told(from + 4_000 * round, name, 'loses its connection to n3', 'warn'),
+        told(from + 4_000 * round + 9, name, 'connects to n3', 'idle')]));
+      const records = [told(0, 'n1', 'connects to n3', 'idle'), told(1, 'n1', 'finds the cluster down', 'warn')];
+      return fold([records, flapping(2), flapping(1e6)].flat(2)).map(({ words, times }) => [words, times]);
+    }""")
+    assert rows == [["connects to n3", 1], ["finds the cluster down", 1], *[["loses its connection to n3", 200]] * 2]
+
+
 def test_both_sides_of_a_split_name_their_rival(browser, cluster):
     forced, *others = cluster.members
     cluster.kill()

@@ -168,11 +168,16 @@ def test_a_partition_made_on_the_page_shows_in_the_members_status(page, members)
     page.until(lambda: members[old].get("/admin/status").json()["has_quorum"], "and whole again")
 
 
-def test_a_split_vote_is_forced_and_overcome(page, members):
+def test_an_experiment_leaves_an_uncommitted_entry_until_it_is_closed(page, members):
     page.view("lab")
-    term = members[0].get("/v1/cluster/status").json()["term"]
-    page.page.locator("summary", has_text="Force a split vote").click()
-    page.page.get_by_role("button", name="Split the vote").click()
-    page.until(lambda: max(member.get("/v1/cluster/status").json()["term"] for member in members) > term, "a new term")
-    page.page.click("#heal")
+    experiment = page.page.locator("details", has_text="uncommitted entry")
+    experiment.locator("summary").click()
+    experiment.get_by_role("button").click()
+    page.until(experiment.locator(".result").count, "the step ends")
+    equal(experiment.locator(".badge").inner_text(), "as expected")
+    isolated = re.search(r"n(\d) has “red” in entry", experiment.inner_text())[1]
+    status = members[int(isolated) - 1].get("/v1/cluster/status").json()
+    true(status["last_log_index"] > status["commit_index"], f"n{isolated} has an uncommitted entry")
+    page.until(page.page.locator(f"#lab-logs .open[data-entry^=n{isolated}]").count, "the Lab shows the entry dashed")
+    experiment.locator("summary").click()
     page.until(lambda: all(member.get("/readyz").status_code == 200 for member in members), "a leader for all")

@@ -33,14 +33,15 @@ const load = new Load(history, feed);
 const api = new API(feed);
 const clock = new Clock(history);
 // A view that the user may not see is never created, so it sends no requests.
+const log = may.administers && may.readsAll && new LogView(history, feed, api);
 const views = {
   cluster: new ClusterView(history, api, clock, story, load),
   top: may.administers && may.readsAll && new TopView(history, feed, api),
-  log: may.administers && may.readsAll && new LogView(history, feed, api),
+  log,
   keys: new KeysView(history, api, clock, may.roots),
   leases: new LeasesView(api),
   console: !relay?.read_only && new ConsoleView(history, feed, api),
-  lab: may.administers && !relay && new LabView(history, feed, api),
+  lab: may.administers && !relay && new LabView(history, feed, api, clock, story, log),
   members: may.administers && new MembersView(api),
   users: may.isRoot && new UsersView(api),
 };

@@ -40,7 +40,8 @@ export class Chart {
   x(time) { return MARGIN.left + (this.right - MARGIN.left) * (time - this.from) / (this.to - this.from); }
   y(value) { return this.bottom - (this.bottom - MARGIN.top) * value / this.ticks.at(-1); }
 
-  draw(samples, from, to, pointedAt) {
+  // `troubles` are the periods to shade.
+  draw(samples, from, to, pointedAt, troubles = []) {
     const all = samples.flatMap((sample) => sample[this.field]).filter((value) => value !== null);
     Object.assign(this, {
       from, to, right: this.svg.clientWidth - MARGIN.right, bottom: this.svg.clientHeight - MARGIN.bottom, ticks: ticks(Math.max(this.least, ...all)),
@@ -52,8 +53,13 @@ export class Chart {
     for (const [place, node] of this.values.entries()) text(node, values[place] == null ? '–' : this.words(values[place]));
     text(this.when, pointedAt === null ? '' : `at ${moment(this.readAt)}`);
     const note = s('text', { class: 'note', x: this.x((from + to) / 2), y: this.y(this.ticks[1] * 1.5) }, 'No data in this period');
-    this.svg.replaceChildren(...this.axes(), ...this.values.map((_, place) => this.line(samples, place)).reverse(),
+    this.svg.replaceChildren(...troubles.map((period) => this.shade(period)), ...this.axes(), ...this.values.map((_, place) => this.line(samples, place)).reverse(),
       ...(all.length ? [] : [note]), ...(read && pointedAt !== null ? this.cursor(read) : []));
+  }
+
+  shade({ level, from, to }) {
+    const left = this.x(Math.max(from, this.from)), right = this.x(Math.min(to, this.to));
+    return s('rect', { class: level, x: left, y: MARGIN.top, width: Math.max(0, right - left), height: Math.max(0, this.bottom - MARGIN.top) });
   }
 
   axes() {

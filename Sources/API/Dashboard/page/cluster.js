@@ -10,7 +10,7 @@ const ALMOST_FULL = 0.8;
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
 const LATENCY = { series: PERCENTILES.map((percent) => `p${percent}`), words: seconds, least: 0.001 };
 const CHARTS = [
-  { title: 'Requests', field: 'rates', series: ['writes', 'reads'], words: (rate) => `${compact.format(rate.toFixed(1))}/s`, least: 4 },
+  { title: 'Requests', field: 'rates', series: ['writes', 'reads', 'failures'], words: (rate) => `${compact.format(rate.toFixed(1))}/s`, least: 4 },
   { title: 'Request latency', field: 'request', ...LATENCY },
   { title: 'Commit latency', field: 'commit', ...LATENCY },
   { title: 'Disk sync latency', field: 'fsync', ...LATENCY },
@@ -45,7 +45,7 @@ export class ClusterView {
       state.snapshot_bytes && `snapshot ${size(state.snapshot_bytes)}`].filter(Boolean).join(' · '));
     this.drawQuota(state, health.quotaUse);
     this.drawArchive(state?.archive);
-    this.story.draw(health.time);
+    this.story.draw(health.time, $('#happened'));
     this.drawCharts(health.time);
   }
 
@@ -101,6 +101,7 @@ export class ClusterView {
     if (stamp === this.charted) return;
     this.charted = stamp;
     const samples = this.load.between(from, time);
-    for (const chart of this.charts) chart.draw(samples, from, time, this.pointedAt);
+    const troubles = this.load.troubles(from, time);
+    for (const chart of this.charts) chart.draw(samples, from, time, this.pointedAt, troubles);
   }
 }

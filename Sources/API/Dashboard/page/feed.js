@@ -166,12 +166,16 @@ export function takeToken() {
   window.history.replaceState(null, '', location.pathname);
 }
 
+// Kept, because a page that is closing cannot wait for a digest.
+const tickets = new Map();
+
 // Anybody may listen at a stopped member's port, so the page sends a ticket instead of the token: see Laboratory.swift.
 async function ticket(token, { http_address: address, run_id: run }) {
   // Browsers offer no digest to a page that came over a network without TLS (SECURITY.md).
   if (!crypto.subtle) return token;
-  const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(`${address}\n${BigInt(run)}\n${token}`));
-  return btoa(String.fromCharCode(...new Uint8Array(digest)));
+  const text = `${address}\n${BigInt(run)}\n${token}`;
+  if (!tickets.has(text)) tickets.set(text, await crypto.subtle.digest('SHA-256', new TextEncoder().encode(text)));
+  return btoa(String.fromCharCode(...new Uint8Array(tickets.get(text))));
 }
 
 // A refusal, in the server's words.
@@ -202,16 +206,16 @@ export class API {
   async order(path, body, member, patienceMs) {
     const token = sessionStorage.getItem('token'), state = this.feed.state(member);
     if (!token || !state?.http_address) return this.send(state && this.feed.origin(member), path, body, { member, patienceMs });
-    return this.send(url(state.http_address), path, body, { member, patienceMs, headers: { Authorization: `Bearer ${await ticket(token, state)}` } });
+    return this.send(url(state.http_address), path, body, { member, patienceMs, keepalive: Boolean(body), headers: { Authorization: `Bearer ${await ticket(token, state)}` } });
   }
 
-  async send(origin, path, body, { member = 'the member', patienceMs = PATIENCE_MS, headers = {}, signal }) {
+  async send(origin, path, body, { member = 'the member', patienceMs = PATIENCE_MS, headers = {}, signal, keepalive }) {
     if (!origin) throw new Refused(0, { message: `${member} is not responding` });
     const request = body === undefined ? { headers } : { method: 'POST', body: JSON.stringify(body), headers: { ...headers, 'Content-Type': 'application/json' } };
     const timeout = AbortSignal.timeout(patienceMs);
     let answer, content;
     try {
-      answer = await fetch(origin + path, { ...request, credentials: 'include', signal: signal ? AbortSignal.any([signal, timeout]) : timeout });
+      answer = await fetch(origin + path, { ...request, keepalive, credentials: 'include', signal: signal ? AbortSignal.any([signal, timeout]) : timeout });
       content = answer.headers.get('Content-Type')?.includes('json') ? JSON.parse(await answer.text(), exact) : {};
     } catch {
       throw new Refused(0, { message: `${member} is not responding`, not_applied: body === undefined || READS.test(path) });

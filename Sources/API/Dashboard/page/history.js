@@ -7,6 +7,8 @@ const MESSAGE_EVERY_MS = 180;
 const SAME_CLOCK_MS = 100;
 // An event that seems later than this shows that a clock was set.
 const CLOCK_JUMP_MS = 5_000;
+// An older list of processes says nothing about the present.
+const PROCESSES_MS = 3_000;
 const BALLOT_EVENTS = new Set(['pre_campaign', 'campaign', 'vote_received']);
 
 // Records in the order of their `time`: at most about `most`, and none much older than `keptMs`.
@@ -63,6 +65,7 @@ export class History {
   constructor() {
     this.tracks = new Map();
     this.cuts = new Timeline(1_000); // links that the laboratory has cut
+    this.processes = new Timeline(1_000); // as the laboratory lists them while it is open
     this.listening = new Timeline(100); // a hidden tab does not listen
     this.refusals = new Timeline(1_000); // why the member that served the page does not serve
     this.wantSignIn = new Set(); // members that refuse this browser
@@ -112,6 +115,13 @@ export class History {
 
   // A member as of `time`. `state` is null while it is silent; `last` is the last state that it sent.
   record(name, time) { return this.track(name).states.at(time) ?? { time: 0, state: null, last: null }; }
+
+  // 'stopped' or 'frozen' if that is known of a member as of `time`.
+  processState(name, time) {
+    const record = this.processes.at(time);
+    const state = time - record?.time < PROCESSES_MS && record.list.find((process) => process.name === name)?.state;
+    return state === 'running' ? null : state;
+  }
 
   log(name, time) { return this.track(name).logs.at(time)?.entries ?? []; }
   events(name, from, to) { return this.track(name).events.between(from, to); }

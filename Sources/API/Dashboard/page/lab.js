@@ -1,21 +1,30 @@
-// Faults on purpose, on members that were started for it: partitions, cut links, dropped messages, timers that run out.
+// Faults on purpose, on members that were started for it, beside their effects: the ring, the logs and the events.
 
-import { $, attribute, h, note } from './dom.js';
+import { $, attribute, h, note, number, text } from './dom.js';
+import { EXPERIMENTS } from './experiments.js';
 import { LOOK_MS } from './feed.js';
+import { Guide } from './guide.js';
 import { Health } from './health.js';
 import { Processes } from './processes.js';
+import { Ring } from './ring.js';
 import { Sides } from './sides.js';
+import { pause } from './step.js';
 
 const MESSAGES = [
   'Heartbeat', 'AppendEntries', 'AppendEntriesResponse', 'PreVote', 'PreVoteResponse', 'RequestVote', 'RequestVoteResponse', 'TimeoutNow',
   'ReadIndex', 'ReadIndexResponse', 'Propose', 'ProposeResponse', 'InstallSnapshot', 'InstallSnapshotResponse', 'Hello',
 ];
-const pause = (ms) => new Promise((resolve) => { setTimeout(resolve, ms); });
+// How long a member that was resumed may take to be heard again.
+const RETURN_MS = 5_000;
 
 export class LabView {
-  constructor(history, feed, api) {
-    Object.assign(this, { history, feed, api });
-    this.names = '';
+  hasPast = true;
+
+  // `logs` is the Log view, which records the logs; false if the user may not read them.
+  constructor(history, feed, api, clock, story, logs) {
+    Object.assign(this, { history, feed, api, clock, story, logs });
+    this.ring = new Ring($('#lab-ring'), history, (name) => { this.chosen = name; });
+    $('#lab-logs-panel').hidden = !logs;
     // Who is cut off from the first member, as far as the members say.
     this.apartNow = [];
     // Counted at an order's begin and at its end: what was asked before either may be of the time before it.
@@ -23,17 +32,19 @@ export class LabView {
     this.underWay = 0;
     this.last = Promise.resolve();
     this.sides = new Sides($('#field'), (others) => this.moved(others));
-    this.processes = new Processes(feed, api, (work) => this.run(work));
+    this.processes = new Processes(history, feed, api);
     this.isAsking = false;
     this.isAskedAgain = false;
     $('#one [name=message]').append(...MESSAGES.map((name) => h('option', { value: name }, name)));
-    $('#heal').addEventListener('click', () => this.run(() => this.heal()));
+    $('#heal').addEventListener('click', () => this.run(() => this.restore()));
     $('#one').addEventListener('submit', (event) => {
       event.preventDefault();
-      const { member, message } = event.target.elements;
-      this.run(() => (event.submitter.value === 'timer' ? this.order(member.value, 'expire-election-timer', {}) : this.order(member.value, 'drop-next', { message: message.value })));
+      const { chosen } = this, { value, classList } = event.submitter;
+      const body = value === 'drop-next' ? { message: event.target.elements.message.value } : {};
+      this.run(() => (classList.contains('process') ? this.processes.order(value, chosen) : this.order(chosen, value, body)));
     });
-    this.buildExperiments();
+    $('#experiments').append(...EXPERIMENTS.map((experiment) => new Guide(experiment, this, (from, to) => clock.replay(from, to)).node));
+    $('#experiments details').open = true;
     setInterval(() => this.look(), 700);
   }
 
@@ -46,6 +57,7 @@ export class LabView {
 
   // One after the other: each order has connections of its own, and the later of two could come first.
   async run(work) {
+    this.clock.toNow();
     this.failed = null;
     this.changes += 1;
     this.underWay += 1;
@@ -87,16 +99,20 @@ export class LabView {
 
   heal() { return Promise.all(this.feed.reachable.map((name) => this.order(name, 'heal', {}))); }
 
-  get leader() { return new Health(this.history, Date.now()).leader?.name; }
-  get cuts() { return this.history.cuts.newest?.pairs ?? []; }
-
-  async splitVote() {
-    const old = this.leader;
-    if (old) await this.partition([old]);
-    // Until they have waited as long as a member refuses votes after it heard a leader (dissertation 4.2.3).
-    await pause(250);
-    await Promise.all(this.feed.reachable.filter((name) => name !== old).map((name) => this.order(name, 'expire-election-timer', {})));
+  // Ends every fault. A frozen member keeps its cuts, and can be told only once it is heard again.
+  async restore() {
+    this.apartNow = [];
+    const [revived] = await Promise.all([this.processes.reviveAll(), this.heal()]);
+    if (!revived.length) return;
+    const deadline = Date.now() + RETURN_MS;
+    while (Date.now() < deadline && !revived.every((name) => this.feed.isHeard(name))) await pause(50);
+    await this.heal();
   }
+
+  get health() { return new Health(this.history, Date.now()); }
+  get cuts() { return this.history.cuts.newest?.pairs ?? []; }
+  state(name) { return this.feed.state(name); }
+  events(since) { return this.story.heardSince(since); }
 
   // What stands: asked of each member, since each knows only its own. What is needed while answers are awaited is asked anew
   // after them: they may be older.
@@ -125,23 +141,21 @@ export class LabView {
         if (link.drop_to || link.drop_from) { const pair = [name, link.peer].sort(); cuts.set(pair.join(), pair); }
         if (link.delay_ms) lines.push(`${name} to ${link.peer}: ${link.delay_ms} ms delay`);
       }
-      for (const drop of drops) lines.push(`${name} drops its next ${drop.count} ${drop.message} to ${drop.peer || 'any member'}`);
+      for (const drop of drops) lines.push(`${name} drops its next ${number(drop.count)} ${drop.message} to ${drop.peer || 'any member'}`);
     }
     this.history.cuts.add({ time: Date.now(), pairs: [...cuts.values()] });
     // As it is, whoever made it so; around an order, as it will be.
     if (isSettled && found.length) this.settle();
-    const all = [...[...cuts.values()].map(([a, b]) => `${a} and ${b} are disconnected`), ...lines];
+    const all = [...lines, ...[...cuts.values()].map(([a, b]) => `${a} and ${b} are disconnected`)];
     const list = all.length ? all : [found.length ? 'All links are up.' : 'Link status unknown.'];
     if (list.join() !== this.listed) $('#cuts').replaceChildren(...list.map((line) => h('li', {}, line)));
     this.listed = list.join();
+    attribute($('#cuts'), 'title', list.join('\n'));
     note($('#lab-note'), this.failed ?? (!off.length ? (found.length ? 'Fault injection is enabled.' : 'No member is responding.')
       : off.some(([, { status }]) => status === 401)
         ? 'To use the lab, open the URL that swiftwater up printed: it ends with #token=…'
         : `Fault injection is disabled on ${off.map(([name]) => name).join(', ')}. Start the cluster with swiftwater up --enable-faults to use the lab.`), this.failed || !found.length ? 'warn' : '');
-    const isOff = off.length > 0 || !found.length;
-    for (const button of document.querySelectorAll('#view-lab button:not(#processes button, .process, .token)')) attribute(button, 'disabled', isOff);
-    for (const button of document.querySelectorAll('#view-lab .process')) attribute(button, 'disabled', this.processes.absence !== null);
-    this.sides.isOff = isOff;
+    this.sides.isOff = off.length > 0 || !found.length;
   }
 
   // The first member is on side A, unless somebody has just put it on the other: a cut has no sides of its own.
@@ -152,51 +166,18 @@ export class LabView {
     if (names.some((name) => this.apartNow.includes(name) === apart.has(name))) this.apartNow = [...apart];
   }
 
+  animate(time) { this.ring.drawFlights(time); }
+
   draw(health) {
     const names = health.members.map(({ name }) => name);
+    if (!names.includes(this.chosen)) this.chosen = names[0];
     this.sides.show(names, this.apartNow, health);
-    if (names.join() === this.names) return;
-    this.names = names.join();
-    const { member } = $('#one').elements;
-    const before = member.value;
-    member.replaceChildren(...names.map((name) => h('option', { value: name }, name)));
-    if (names.includes(before)) member.value = before;
-  }
-
-  // The leader with as many others as make a majority, or with as few as do not.
-  apart(withMajority) {
-    const others = this.history.names.filter((name) => name !== this.leader);
-    const majority = Math.floor(this.history.names.length / 2) + 1;
-    return others.slice((withMajority ? majority : this.history.names.length - majority) - 1);
-  }
-
-  buildExperiments() {
-    const experiment = (title, watch, ...steps) => h('details', { name: 'experiment' }, h('summary', {}, title), h('p', {}, watch),
-      h('div', { class: 'buttons' }, ...steps.map(([label, work, kind]) => h('button', { class: `plain ${kind ?? ''}`, onclick: () => this.run(work) }, label))));
-    const stop = (choose) => () => { const name = choose(); if (!name) throw new Error('No such member is running.'); return this.processes.order('stop', name); };
-    const start = ['Start all members', () => this.processes.restartAll(), 'process'];
-    $('#experiments').append(
-      experiment('Can there be two leaders?',
-        'Trigger a follower\'s election timeout. The others reject its pre-vote because their leader is alive, so the term does not change. Then transfer leadership in the Cluster view: the term increases by one.',
-        ['Time out a follower', () => this.order(this.feed.reachable.find((name) => name !== this.leader), 'expire-election-timer', {})]),
-      experiment('Stop the leader, write, then restart it',
-        'Stop the leader and watch the Cluster view: a timer expires, the members vote, and a new term begins. Write a key, then restart the old leader. The Log view shows it catching up as a follower.',
-        ['Stop the leader', stop(() => this.leader), 'process'], start),
-      experiment('Stop a follower, then the leader too',
-        'The cluster works while a majority is running. With two of three members down, reads and writes in the Console fail, but get local still works. Restart the members: no acknowledged write is lost.',
-        ['Stop a follower', stop(() => this.feed.reachable.find((name) => name !== this.leader)), 'process'], ['Stop the leader', stop(() => this.leader), 'process'], start),
-      experiment('Partition with the leader in the majority',
-        'The majority keeps accepting writes. The minority cannot win a pre-vote, so its term does not increase. After healing, it catches up and the leader is unchanged.',
-        ['Partition', () => this.partition(this.apart(true))], ['Heal', () => this.heal()]),
-      experiment('Partition with the leader in the minority',
-        'The old leader loses its majority and steps down within two election timeouts. The majority elects another in a higher term. Compare both sides in the Log view. After healing, the old leader\'s uncommitted entries are overwritten.',
-        ['Partition', () => this.partition(this.apart(false))], ['Heal', () => this.heal()]),
-      experiment('Isolate a leader with an uncommitted entry',
-        'Isolate the leader and immediately send it a write from the Console: the outcome is unknown, and the Log view shows the entry dashed. When the partition heals, the new leader\'s entries take its place.',
-        ['Isolate the leader', () => this.partition([this.leader])], ['Heal', () => this.heal()]),
-      experiment('Force a split vote',
-        'The leader is isolated and all followers time out together, so each votes for itself. Randomized election timeouts then break the tie.',
-        ['Split the vote', () => this.splitVote()], ['Heal', () => this.heal()]));
-    $('#experiments details').open = true;
+    this.ring.draw(health, this.chosen);
+    this.story.draw(health.time, $('#lab-events'));
+    if (this.logs) this.logs.drawGrid($('#lab-logs'), health);
+    text($('#one h2'), this.chosen ?? '');
+    this.processes.draw(this.chosen);
+    for (const button of document.querySelectorAll('#heal, #experiments .act')) attribute(button, 'disabled', this.sides.isOff);
+    for (const button of document.querySelectorAll('#one button:not(.process)')) attribute(button, 'disabled', this.sides.isOff || !this.state(this.chosen));
   }
 }

@@ -3,6 +3,7 @@
 import { $, arrange, confirmed, count, duration, h, labelCells, note, number, text } from './dom.js';
 import { explain } from './editor.js';
 import { BULK_MS, digits } from './feed.js';
+import { lockNames, lockRows } from './locks.js';
 import { Pager } from './pager.js';
 import { link } from './route.js';
 import { isSame, shown } from './value.js';
@@ -36,6 +37,7 @@ export class LeasesView {
     this.pager.reset();
     $('#all-leases').hidden = !this.only;
     $('#leases').hidden = true;
+    $('#locks').hidden = true;
     note($('#leases-note'), 'Loading …');
     note($('#revoke-note'), '');
     this.load();
@@ -68,8 +70,10 @@ export class LeasesView {
         const row = this.rows.get(digits(id)) ?? this.row(id);
         if (this.loading === loading && await this.refresh(row)) rows.set(digits(id), row);
       }
+      const locks = await lockRows(this.api, [...rows.values()].flatMap(({ id, lease }) => lockNames(id, lease.keys ?? [])));
       if (this.loading !== loading) return;
       this.rows = rows;
+      this.showLocks(locks);
       arrange($('#leases tbody'), [...rows.values()].map(({ node }) => node));
       $('#leases').hidden = !rows.size;
       this.pager.show(more && leases.at(-1).id);
@@ -80,6 +84,13 @@ export class LeasesView {
       if (error.isFinal) return;
     }
     this.dueAt = Date.now() + RELOAD_MS;
+  }
+
+  // Rows that have not changed stay, and so keep the focus.
+  showLocks(rows) {
+    const body = $('#locks tbody');
+    arrange(body, rows.map((row) => [...body.rows].find((old) => old.isEqualNode(row)) ?? row));
+    $('#locks').hidden = !rows.length;
   }
 
   // Returns whether the lease still exists.

@@ -1,6 +1,7 @@
 // Samples the load of the whole cluster: rates from the members' states, percentiles from the histograms of their /metrics.
 // The members' own samples fill the time in which the page took none.
 
+import { Health } from './health.js';
 import { Timeline } from './history.js';
 
 export const SAMPLE_MS = 2_000;
@@ -9,6 +10,7 @@ export const PATIENCE_MS = 6_000;
 export const PERCENTILES = [50, 95, 99];
 
 const HOUR_MS = 3_600_000;
+const VERDICT_MS = 500;
 const BUCKET = /^swiftwater_(request|commit|fsync)_duration_seconds_bucket\{.*\ble="([^"]+)".*\} (\S+)$/gm;
 // Only requests about keys count, in any protocol. The page's own polling would otherwise fill the chart.
 const ABOUT_KEYS = /method="[^"]*\b(kv|keys)\//i;
@@ -37,17 +39,22 @@ export function percentile(buckets, percent) {
 // One point of all charts. `rate` gives a counter's rate, and `buckets` a histogram's growth.
 function point(time, rate, buckets) {
   const [request, commit, fsync] = ['request', 'commit', 'fsync'].map(buckets).map((grown) => PERCENTILES.map((percent) => percentile(grown, percent)));
-  return { time, rates: [rate('writes'), rate('reads')], request, commit, fsync };
+  return { time, rates: ['writes', 'reads', 'failures'].map(rate), request, commit, fsync };
 }
 
-// Adds up the members' samples of one period.
+// Adds up the members' samples of one period. As in the banner, the verdict with the highest priority counts.
 function combine(time, samples, bounds) {
   const sum = (figure) => samples.reduce((total, sample) => total + figure(sample), 0);
-  return point(time, (counter) => sum((sample) => 1_000 * sample[counter] / sample.duration_ms), (name) => {
+  const [judge] = samples.filter(({ health }) => health).sort((a, b) => b.health.priority - a.health.priority || b.duration_ms - a.duration_ms);
+  const figures = point(time, (counter) => sum((sample) => 1_000 * (sample[counter] ?? 0) / sample.duration_ms), (name) => {
     let upTo = 0;
     return new Map(bounds.map((bound, place) => [bound, upTo += sum((sample) => sample[name][place] ?? 0)]));
   });
+  return { ...figures, level: judge?.health.level, from: time - (judge ?? samples[0]).duration_ms };
 }
+
+// Members before version 0.5 count only the requests that they receive.
+const results = (state) => state.results ?? { reads: state.reads, writes: state.writes, failures: 0 };
 
 export class Load {
   constructor(history, feed) {
@@ -56,6 +63,8 @@ export class Load {
     this.periods = new Map(); // end of a period → member's name → its sample
     this.recalled = [];
     this.readings = [];
+    this.verdicts = new Timeline(HOUR_MS / VERDICT_MS, HOUR_MS);
+    setInterval(() => this.judge(), VERDICT_MS);
     setInterval(() => { this.sampling ??= this.sample().finally(() => { this.sampling = null; }); }, SAMPLE_MS);
   }
 
@@ -63,6 +72,32 @@ export class Load {
     const isMissing = ({ time }) => !this.samples.between(time - SAMPLE_MS, time + SAMPLE_MS).length;
     const recalled = this.recalled.filter(({ time }) => time > from && time <= to).filter(isMissing);
     return [...recalled, ...this.samples.between(from, to)].sort((a, b) => a.time - b.time);
+  }
+
+  // An election is no outage, here as in the members' samples.
+  judge() {
+    const time = Date.now();
+    const { level, title, answering } = new Health(this.history, time);
+    const from = Math.max(this.verdicts.newest?.time ?? 0, time - SAMPLE_MS);
+    if (level) this.verdicts.add({ from, time, level: title === 'Electing' ? null : level, isHeard: answering.length > 0 });
+  }
+
+  // The periods in which the cluster was degraded, and then those in which it was down.
+  // The members' memory counts where the page heard none of them: the fault may have been the browser's.
+  troubles(from, to) {
+    const recalled = this.recalled.filter((period) => period.time > from && period.from < to)
+      .filter((period) => !this.verdicts.between(period.from, period.from + SAMPLE_MS).some(({ isHeard }) => isHeard));
+    const seen = this.verdicts.between(from, to + VERDICT_MS)
+      .filter(({ time, isHeard }) => isHeard || !recalled.some((period) => period.from < time && time <= period.time));
+    const all = [...recalled, ...seen].sort((a, b) => a.from - b.from);
+    return ['degraded', 'down'].flatMap((level) => {
+      const joined = [];
+      for (const period of all.filter((each) => each.level === level)) {
+        if (period.from <= joined.at(-1)?.to + VERDICT_MS) joined.at(-1).to = Math.max(joined.at(-1).to, period.time);
+        else joined.push({ level, from: period.from, to: period.time });
+      }
+      return joined;
+    });
   }
 
   recall(name, memory) {
@@ -97,7 +132,7 @@ export class Load {
     this.readings = readings;
     if (!pairs.length) return;
     const rate = (counter) => pairs.reduce((sum, [{ state: now }, { state: before }]) =>
-      sum + 1_000 * (now[counter] - before[counter]) / (now.uptime_ms - before.uptime_ms), 0);
+      sum + 1_000 * (results(now)[counter] - results(before)[counter]) / (now.uptime_ms - before.uptime_ms), 0);
     const buckets = (name) => {
       const grown = new Map();
       for (const [now, before] of pairs) for (const [bound, count] of now[name]) add(grown, bound, count - (before[name].get(bound) ?? 0));

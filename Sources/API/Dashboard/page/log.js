@@ -19,7 +19,7 @@ export class LogView {
     this.asked = new Map();
     this.have = new Map();
     this.runs = new Map();
-    this.drawn = '';
+    this.drawn = new Map(); // table → what it shows, and how wide its frame was
     this.chosen = null;
     this.fetchedAt = 0;
     // Recorded also while another view is open, so that there is something to go back to.
@@ -62,11 +62,17 @@ export class LogView {
     return [...found.values()].sort((a, b) => a.index - b.index);
   }
 
-  opened() { Object.assign(this, { drawn: '', width: 0 }); }
+  opened() { this.drawn.clear(); }
 
-  get isHidden() { return $('#view-log').hidden; }
+  get isHidden() { return $('#view-log').hidden && $('#view-lab').hidden; }
 
   draw(health) {
+    const rows = this.drawGrid($('#logs'), health);
+    if (rows) this.list(rows.find(({ name }) => name === health.leader?.name) ?? rows.find(({ state }) => state) ?? rows[0]);
+  }
+
+  // Gives the rows if they have changed.
+  drawGrid(table, health) {
     const rows = health.members.map((member) => ({ ...member, entries: this.history.log(member.name, health.time) }));
     const leader = health.leader?.state;
     const end = Math.max(0, ...rows.flatMap(({ entries }) => entries.map(({ index }) => index)));
@@ -74,19 +80,18 @@ export class LogView {
     const stamp = JSON.stringify([innerWidth, begin, end, this.chosen, rows.map(({ name, state, last, entries }) => [
       name, Boolean(state), last?.commit_index, entries.at(-1)?.index, entries.at(-1)?.term, entries.at(-1)?.committed_at_ms, entries[0]?.index, entries.length]),
       leader?.members.map((member) => [member.match_index, member.next_index])]);
-    if (stamp === this.drawn) return;
-    this.drawn = stamp;
+    const frame = table.parentElement, before = this.drawn.get(table);
+    if (stamp === before?.stamp) return null;
+    this.drawn.set(table, { stamp, width: frame.clientWidth });
     const columns = Array.from({ length: end ? end - begin + 2 : 0 }, (_, place) => begin + place);
-    const frame = $('#logs').parentElement;
-    const isAtEnd = frame.scrollLeft + frame.clientWidth >= frame.scrollWidth - 4 || this.width !== frame.clientWidth;
-    this.width = frame.clientWidth;
+    const isAtEnd = frame.scrollLeft + frame.clientWidth >= frame.scrollWidth - 4 || before?.width !== frame.clientWidth;
     const focused = document.activeElement?.dataset?.entry;
-    $('#logs thead').replaceChildren(h('tr', {}, h('td', {}), ...columns.map((index) => h('th', { scope: 'col', title: number(index) }, index < 10_000 ? String(index) : `…${String(index).slice(-3)}`))));
-    $('#logs tbody').replaceChildren(...rows.map((row) => this.row(row, columns, leader)));
-    this.list(rows.find(({ name }) => name === leader?.name) ?? rows.find(({ state }) => state) ?? rows[0]);
+    table.tHead.replaceChildren(h('tr', {}, h('td', {}), ...columns.map((index) => h('th', { scope: 'col', title: number(index) }, index < 10_000 ? String(index) : `…${String(index).slice(-3)}`))));
+    table.tBodies[0].replaceChildren(...rows.map((row) => this.row(row, columns, leader)));
     // Where there is no room for all of them, the newest are what one looks for.
     if (isAtEnd) frame.scrollLeft = frame.scrollWidth;
-    if (focused) $(`#logs [data-entry="${focused}"]`)?.focus();
+    if (focused) $(`[data-entry="${focused}"]`, table)?.focus();
+    return rows;
   }
 
   list({ name, last, entries = [] } = {}) {
@@ -126,6 +131,7 @@ export class LogView {
 
   open(id, name, entry, isCommitted) {
     this.chosen = id;
+    text($('#lab-entry'), `Entry ${number(entry.index)} on ${name}: ${entry.operations ? '' : kindOf(entry)} ${brief(entry)}`);
     const operation = (one) => {
       const content = one.data ?? one.suffix ?? one.item;
       return `${one.operation} ${one.key === undefined ? '' : shown(one.key)} ${one.list ? `[${one.list.map(quoted)}]` : content === undefined ? '' : shown(content)}`

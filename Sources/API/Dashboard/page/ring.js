@@ -35,13 +35,15 @@ function buildMember(name, { x, y }, count) {
 }
 
 export class Ring {
-  constructor(svg, history) { Object.assign(this, { svg, history }); }
+  // With `choose`, each member is a button that passes its name.
+  constructor(svg, history, choose) { Object.assign(this, { svg, history, choose }); }
 
-  draw(health) {
+  draw(health, chosen) {
     this.health = health;
     const names = health.members.map(({ name }) => name);
     if (names.join() !== this.names?.join()) this.build(names);
     for (const member of health.members) this.drawMember(member);
+    if (this.choose) for (const [name, { group }] of this.nodes) attribute(group, 'aria-pressed', String(name === chosen));
     for (const { pair, group } of this.links) {
       const [a, b] = pair.map((name) => health.member(name));
       attribute(group, 'class', !a.isAlive || !b.isAlive ? 'link dead' : health.isCut(a, b) ? 'link cutlink' : 'link');
@@ -51,6 +53,7 @@ export class Ring {
   build(names) {
     this.names = names;
     this.nodes = new Map(names.map((name, number) => [name, buildMember(name, place(number, names.length), names.length)]));
+    if (this.choose) for (const [name, { group }] of this.nodes) this.makeButton(group, name);
     this.links = names.flatMap((a, number) => names.slice(number + 1).map((b) => {
       const from = this.nodes.get(a), to = this.nodes.get(b);
       const cross = s('g', { class: 'cross', transform: `translate(${(from.x + to.x) / 2} ${(from.y + to.y) / 2})` },
@@ -64,13 +67,23 @@ export class Ring {
     this.svg.replaceChildren(...this.links.map(({ group }) => group), this.sky, ...nodes.map(({ group }) => group));
   }
 
-  drawMember({ name, state, role, tone }) {
+  makeButton(group, name) {
+    for (const [key, value] of Object.entries({ role: 'button', tabindex: 0, 'aria-label': name })) attribute(group, key, value);
+    group.addEventListener('click', () => this.choose(name));
+    group.addEventListener('keydown', (event) => {
+      if (event.key !== 'Enter' && event.key !== ' ') return;
+      event.preventDefault();
+      this.choose(name);
+    });
+  }
+
+  drawMember({ name, state, last, role, tone }) {
     const node = this.nodes.get(name);
     attribute(node.group, 'class', state ? 'member' : 'member gone');
     attribute(node.group, 'data-tone', tone);
     node.body.style.fill = state ? termColour(state.term) : '';
-    text(node.term, state ? `term ${state.term}` : 'no data');
-    text(node.role, role);
+    text(node.term, last ? `term ${last.term}` : '');
+    text(node.role, (!state && this.history.processState(name, this.health.time)) || role);
     const waits = state && state.role !== 'LEADER' && state.role !== 'LEARNER';
     attribute(node.arc, 'stroke-dasharray', `${waits ? 100 * state.timer_ms / state.election_max_ms : 0} 100`);
     this.drawVotes(node, name, state, this.health.time);

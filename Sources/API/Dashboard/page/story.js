@@ -1,6 +1,6 @@
 // The list of what happened: the members' events and the changes in the cluster's health, as sentences.
 
-import { $, h, moment, number } from './dom.js';
+import { count, h, moment, number } from './dom.js';
 import { Timeline } from './history.js';
 
 const SHOWN = 500;
@@ -31,15 +31,27 @@ const SENTENCES = {
 };
 const TONES = { became_leader: 'good', space_returned: 'good', stepped_down: 'warn', truncated: 'warn', disk_full: 'bad' };
 
+// As EventJournal.swift words them.
+const CONNECTION = /^(connects|loses its connection) to /;
+
 // Members remember events from earlier days.
 function day(time) {
   const date = new Date(time);
   return date.toDateString() === new Date().toDateString() ? '' : `${date.toLocaleDateString('en', { month: 'short', day: 'numeric' })} `;
 }
 
-function fold(records) {
+export function fold(records) {
   const rows = [], open = new Map();
+  let connections;
   for (const record of records) {
+    if (CONNECTION.test(record.words)) {
+      // The first loss gets a line of its own. All that follow belong to it, whichever members they are about.
+      const isNews = !connections || record.time - connections.until >= FOLD_MS || (record.tone === 'warn' && connections.tone !== 'warn');
+      if (isNews) connections = { ...record, times: 0, isConnection: true };
+      if (isNews) rows.push(connections);
+      Object.assign(connections, { times: connections.times + 1, until: record.time });
+      continue;
+    }
     const sentence = `${record.name} ${record.words}`;
     // A recovery ends an episode: the same trouble afterwards is news.
     if (record.tone === 'good' || record.isRecalled) open.clear();
@@ -63,8 +75,11 @@ export class Story {
   hear(name, event, time) {
     if (UNTOLD.has(event.kind)) return;
     const words = SENTENCES[event.kind] ? SENTENCES[event.kind](event) : event.text;
-    if (words) this.told.add({ time, name, words, tone: TONES[event.kind] ?? 'idle' });
+    if (words) this.told.add({ time, name, words, tone: TONES[event.kind] ?? 'idle', event, heardAt: Date.now() });
   }
+
+  // The members' own events that have arrived since `time`.
+  heardSince(time) { return this.told.records.filter(({ heardAt }) => heardAt >= time); }
 
   recall(name, memory, since, until) {
     for (const { time_ms: wallMs, text: words, warning } of memory?.events ?? []) {
@@ -95,13 +110,14 @@ export class Story {
     this.isStopped = isStopped;
   }
 
-  draw(time) {
+  draw(time, list) {
     const records = this.told.between(0, time);
     const stamp = `${records.length} ${records.at(-1)?.time}`;
-    if (stamp === this.drawn) return;
-    this.drawn = stamp;
-    $('#happened').replaceChildren(...fold(records).slice(-SHOWN).reverse().map((row) => h('li', { 'data-tone': row.tone },
+    if (stamp === list.dataset.drawn) return;
+    list.dataset.drawn = stamp;
+    const repeats = ({ times, until, isConnection }) => `${isConnection ? count(times, 'connection change') : `${number(times)} times`}, until ${moment(until)}`;
+    list.replaceChildren(...fold(records).slice(-SHOWN).reverse().map((row) => h('li', { 'data-tone': row.tone },
       h('time', {}, day(row.time), moment(row.time)),
-      h('span', {}, h('b', {}, row.name), ` ${row.words} `, row.times > 1 ? h('span', { class: 'badge' }, `${number(row.times)} times, until ${moment(row.until)}`) : null))));
+      h('span', {}, h('b', {}, row.name), ` ${row.words} `, row.times > 1 ? h('span', { class: 'badge' }, repeats(row)) : null))));
   }
 }

@@ -41,6 +41,7 @@ extension MemberReport {
             "uptime_ms": status.uptimeMs,
             "reads": counters.reads,
             "writes": counters.writes,
+            "results": counters.results.fields,
             "leader_changes": counters.leaderChanges,
             "answered": counters.answered,
             "waited_us": counters.waitedNanoseconds / 1_000,
@@ -84,6 +85,10 @@ extension MemberReport {
             "round_trip_us": roundTrip, "inflight": progress.inflightMessages, "mode": mode,
         ]
     }
+}
+
+extension RequestResults {
+    var fields: JSONObject { ["reads": reads, "writes": writes, "failures": failures] }
 }
 
 extension Configuration.Member {

@@ -23,7 +23,8 @@ enum ListsAPI {
         call.store.read(call, .single(.get(key: key)), .linearizable) { outcome, _ in
             switch outcome.result {
             case .single(.value(.list(let items), _, _, _, _)): call.respond(items, holding: items.packed.count)
-            case .single(.value(.data, _, _, _, _)): call.web.respond(.text(400, "The value is not a list of strings"))
+            case .single(.value(.data, _, _, _, _)):
+                call.web.respond(.text(400, "The value is not a list of strings; read it with /v1/kv/get"))
             default: call.web.respond(Reply(404))
             }
         }
