@@ -8,8 +8,9 @@ import signal
 import httpx
 import pytest
 from expect import equal, eventually
-from manual_pages import ROOT, blocks
+from manual_pages import FENCE, ROOT, blocks, page
 from members import Daemon
+from test_readme import check_session, comparable
 from up import Up
 
 
@@ -45,17 +46,51 @@ def test_the_client_works_after_n1_is_killed_as_the_leader(rig, inside, ask):
     ask("--endpoints", up.endpoints[0], "ping", code=3)
 
 
-def test_the_tour_of_the_readme_runs_as_typed(rig, inside, ask):
-    up = rig.spawn("up", *inside, rig.binaries / "swiftwater", "up")
-    eventually(lambda: up.assert_running() or "leads, in term" in up.log(), "up has a leader")
+def test_the_readmes_tour_the_tutorial_and_the_lab_run_one_after_another_as_typed(rig, inside, ask):
     # A busy machine needs longer than a reader does.
-    patience = """swiftwater() { command swiftwater --timeout 60s "$@"; }
-        sleep() { until swiftwater members | grep -q n4; do command sleep 0.1; done; }"""
-    script = "\n".join([patience, blocks((ROOT / "README.md").read_text(), "sh")[1], "echo finished; wait"])
-    tour = rig.spawn("tour", *inside, "bash", "-ec", "trap 'kill $!' ERR\n" + script, env={"PATH": f"{rig.binaries}:{os.environ['PATH']}"})
-    eventually(lambda: tour.assert_running() or "finished" in tour.log(), "the tour ends")
-    assert "degraded: " in tour.log()
-    equal([member["voter"] for member in json.loads(ask("members", "--output", "json"))["members"]], [True] * 4)
+    patience = """swiftwater() { if [ "$1" = up ]; then command swiftwater "$@"; else command swiftwater --timeout 60s "$@"; fi; }
+        sleep() { until swiftwater members | grep -q "$(jobs %% | grep -o '127.0.0.1:740[45]')"; do command sleep 0.1; done; }
+        curl() { command curl --silent --fail "$@"; }
+        """
+
+    def terminal(script):
+        environment = {"PATH": f"{rig.binaries}:{os.environ['PATH']}"}
+        return rig.spawn("terminal", *inside, "bash", "-ec", patience + script, env=environment)
+
+    def start_cluster(script):
+        up = terminal(script)
+        eventually(lambda: up.assert_running() or "leads, in term" in up.log(), "up has a leader")
+
+    def output(script):
+        # `a && b` does not end a script if `a` fails.
+        shell = terminal(script.replace(" && ", "\n") + "\nprintf '<end>'; exec sleep infinity")
+        eventually(lambda: shell.assert_running() or shell.log().endswith("<end>"), script)
+        return shell.log().removesuffix("<end>")
+
+    def follow(text):
+        """Returns what the `sh` blocks have printed."""
+        printed = ""
+        for language, block in FENCE.findall(text):
+            if language == "sh":
+                printed += output(block)
+            elif block.startswith("$ swiftwater\n"):
+                rig.endpoints = ["127.0.0.1:7401"]
+                check_session(rig, block, inside)
+            else:
+                for command, wanted in (step.split("\n", 1) for step in re.split(r"^\$ ", block, flags=re.M)[1:]):
+                    equal((command, comparable(output(command)).strip()), (command, comparable(wanted).strip()))
+        return printed
+
+    start_cluster("swiftwater up")
+    tour = follow((ROOT / "README.md").read_text().split("## A short tour")[1].split("\n## ")[0])
+    assert "degraded: " in tour and "n4=127.0.0.1:7404 (learner)" in tour and "promote n4" in tour
+    assert "n5" in follow(page("start/tutorial"))
+    equal([member["name"] for member in json.loads(ask("members", "--output", "json"))["members"]], ["n1", "n2", "n3"])
+    start, faults = blocks(page("use/laboratory"), "sh")[:2]
+    start_cluster(start)
+    assert "n5" in output(faults)
+    ask("--endpoints", "127.0.0.1:7421", "set", "the lab", "works")
+    ask("get", "the lab", code=1)
 
 
 def test_up_divides_the_memory_among_its_members(rig, ask):

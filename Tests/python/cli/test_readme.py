@@ -47,11 +47,11 @@ def session(block):
 class Terminal:
     """The command line in a pseudo terminal, and what it shows."""
 
-    def __init__(self, own):
+    def __init__(self, own, prefix):
         self.descriptor, device = pty.openpty()
         own.callback(os.close, self.descriptor)
-        own.spawn("terminal", own.binaries / "swiftwater", "--endpoints", own.endpoints[0], stdin=device, stdout=device, stderr=device,
-                  env={"TERM": "dumb", "COLUMNS": 120, "LINES": 40, "HOME": own.directory})
+        own.spawn("terminal", *prefix, own.binaries / "swiftwater", "--endpoints", own.endpoints[0],
+                  stdin=device, stdout=device, stderr=device, env={"TERM": "dumb", "COLUMNS": 120, "LINES": 40, "HOME": own.directory})
         os.close(device)
 
     def read_until(self, ending):
@@ -69,10 +69,10 @@ class Terminal:
         os.write(self.descriptor, text.encode())
 
 
-def check_session(own, block):
+def check_session(own, block, prefix=()):
     prompt, steps = session(block)
     prompt = prompt.replace(ADDRESSES[0], own.endpoints[0])
-    terminal = Terminal(own)
+    terminal = Terminal(own, prefix)
     terminal.read_until(prompt)
     for command, wanted in steps:
         terminal.type(command + "\n")
