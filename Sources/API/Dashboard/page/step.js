@@ -110,9 +110,9 @@ export class StepRun {
       const { revision } = await this.lab.api.kv('set', { key: KEY, value: { data: color } }, member);
       return { isApplied: true, words: `${member} acknowledges “${color}” at revision ${number(revision)}.` };
     } catch (/** @type {any} */ error) {
-      const cause = error.message.split(/[:;]/)[0];
-      if (error.notApplied) return { isApplied: false, words: `${member} refuses “${color}”: ${cause}.` };
-      return { isApplied: null, words: `${member} cannot tell whether “${color}” was written: ${cause}.` };
+      const cause = error.code || error.message;
+      if (error.notApplied) return { isApplied: false, words: `${member} refuses “${color}” (${cause}).` };
+      return { isApplied: null, words: `${member} cannot tell whether “${color}” was written (${cause}).` };
     }
   }
 
