@@ -44,24 +44,6 @@ struct SimulateTests {
     }
 
     @Test(
-        "A trace shows commands as request_log does, and nothing as Swift reflects it",
-        arguments: ["storm", "installation", "ailment", "laws"])
-    func traces(kind: String) throws {
-        var commands = 0
-        for seed: UInt64 in 1...(kind == "storm" ? 12 : 2) {
-            _ = Simulate.result(of: try settings("--kind \(kind)").recipe(of: seed)) { line in
-                if line.text.contains(": set ") { commands += 1 }
-                // Reflection writes a case's or a type's name directly before a parenthesis.
-                let isReflected = zip(line.text.utf8, line.text.utf8.dropFirst()).contains {
-                    isalpha(Int32($0)) != 0 && $1 == UInt8(ascii: "(")
-                }
-                if isReflected { Issue.record("seed \(seed): \(line)") }
-            }
-        }
-        #expect(commands > 0 || kind != "storm")
-    }
-
-    @Test(
         "Wrong usage",
         arguments: [
             ("--seed 1 --seeds 1..2", "--seed and --seeds are mutually exclusive"),

@@ -57,7 +57,7 @@ struct Simulate {
     static func outcome(of recipe: Recipe) -> SeedOutcome { SeedOutcome(recipe.seed, result(of: recipe, trace: nil)) }
 
     /// A run with everything judged.
-    static func result(of recipe: Recipe, trace: ((TraceLine) -> Void)?) -> RunResult {
+    private static func result(of recipe: Recipe, trace: ((TraceLine) -> Void)?) -> RunResult {
         var simulation = Simulation(recipe.plan, trace: trace.map { trace in { trace(writtenOut($0)) } })
         return simulation.run()
     }
