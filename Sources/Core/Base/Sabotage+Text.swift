@@ -64,7 +64,7 @@ extension Sabotage {
         case .forwardRetried, .forwardsNotSplit: 39
         case .campaignsDoNotWait: 42
         case .changeWithoutQuorum, .changeWithoutTrial: 43
-        case .lossIgnored, .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .lostVoteIgnored: 44
+        case .lossIgnored, .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .repairSkipsLearners, .lostVoteIgnored: 44
         case .conversionByMajority, .longestCopyConverted: 44
         case .downloadFromLaggard, .restoredCopyDropped, .restoredMemberRejoins: 23
         case .recycledUnderCopy, .damagedCopyTrimmed: 21
@@ -192,6 +192,7 @@ extension Sabotage {
         case .repairTrustsOwnEnd: "a member that lost the end of its log votes and counts with what is left"
         case .repairIgnoresTerm: "a repair takes an entry of the right index and another term"
         case .repairDropsCommitted: "a repair cuts the log at an entry that it cannot get, below the commit hint"
+        case .repairSkipsLearners: "a repair does not await a learner, although a lost entry may have promoted it"
         case .lostVoteIgnored: "a member that lost both copies of its vote goes on without one"
         case .lossIgnored: "a leader does not notice that a follower lost what it had acknowledged"
         case .readBeforeNoop: "a new leader gives out its commit index before its own term's first entry is committed"
@@ -356,7 +357,8 @@ extension Sabotage {
         case .downloadFromLaggard, .restoredCopyDropped, .restoredMemberRejoins, .recycledUnderCopy, .damagedCopyTrimmed: "dissertation 3.8"
         case .logNotSynced: "dissertation 3.8"
         case .backUpTooFew: "dissertation 3.5"
-        case .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .lostVoteIgnored: "Alagappan et al., FAST'18"
+        case .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .repairSkipsLearners, .lostVoteIgnored:
+            "Alagappan et al., FAST'18"
         case .lossIgnored: "Swiftwater itself; dissertation 3.8"
         case .readPassesLongEntry: "dissertation 6.4"
         case .fullDiskDecidesApply, .ownQuotaDecidesApply: "dissertation 3.5: state machines are deterministic"

@@ -80,6 +80,7 @@
     case repairTrustsOwnEnd = "repair-trusts-own-end"
     case repairIgnoresTerm = "repair-ignores-term"
     case repairDropsCommitted = "repair-drops-committed"
+    case repairSkipsLearners = "repair-skips-learners"
     case lostVoteIgnored = "lost-vote-ignored"
 
     // Snapshots

@@ -198,7 +198,7 @@ public struct Repair {
 
     /// A learner may have been promoted by an entry that the others lost, so it is awaited too, but only for `repairPatience`.
     private var awaitedMembers: [Configuration.Member] {
-        let awaitsLearners = now < began + limits.repairPatience
+        let awaitsLearners = now < began + limits.repairPatience && sabotage != .repairSkipsLearners
         return configuration.members.filter { member in
             (member.isVoter || awaitsLearners) && member.id != identity.member && !answers.contains { $0.peer.id == member.id }
         }

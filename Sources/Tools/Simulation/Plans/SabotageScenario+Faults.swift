@@ -13,6 +13,7 @@ extension Sabotage {
         case .lossIgnored: scenario.add(2_000, .putBack(scenario.member(), lasting: .seconds(1)))
         case .repairTrustsOwnEnd: scenario.damagedLoner(.lastBlocks)
         case .repairDropsCommitted: scenario.damagedLoner(.middle)
+        case .repairSkipsLearners: scenario.lostPromotion()
         case .lostVoteIgnored: scenario.damagedLoner(.bothStates)
         case .repairIgnoresTerm:
             scenario.longMinorities()
@@ -193,6 +194,20 @@ private struct Scenario {
         add(at, .strikeChange(.lose(afterEffects: 1 + draw(below: 3))))
         add(at, .strikeChange(.pause(.milliseconds(1))))
         add(at, .addServer(4, learner: false))
+    }
+
+    /// The leader and a learner commit that learner's promotion without the other voter. Then the promoted member restarts, and
+    /// the leader loses the end of its log.
+    mutating func lostPromotion() {
+        add(1_000, .transfer(to: 1, nil))
+        add(1_500, .setVoting(3, false))
+        add(3_000, .setVoting(3, true))
+        // The other voter acknowledges the first of the promotion's two entries late, and so misses the second.
+        add(3_000, .delay(Link(from: 2, to: 1), upTo: .milliseconds(50), lasting: .milliseconds(100)))
+        add(3_005, .loss(Link(from: 1, to: 2), percent: 100, lasting: .milliseconds(200)))
+        let at = 3_060 + draw(below: 100)
+        add(at, killing: 3, for: 1_000)
+        add(at, .damage(1, .lastBlocks, down: .milliseconds(100)))
     }
 
     /// A member that has joined is demoted. It restarts before it has stored that commit, and then hears no leader.

@@ -137,7 +137,7 @@ extension Sabotage {
         case .singleNotDurable: 1
         case _ where isOfInstallation: 1
         case .learnerRefusesVotes, .campaignsDoNotWait, .changeWithoutQuorum, .changeWithoutTrial, .absenceMeansRemoval: 3
-        case .wrongMemberKept, .equalPriorityLeads, .demotionUndone: 3
+        case .wrongMemberKept, .equalPriorityLeads, .demotionUndone, .repairSkipsLearners: 3
         default: isOfScheduler || conditions != nil ? 3 : 5
         }
     }
@@ -213,7 +213,7 @@ extension Sabotage {
             .removedLeaderStays, .configurationNotRolledBack, .snapshotDropsLog, .olderSnapshotInstalled, .gapAfterRestart,
             .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .answersNotInSnapshot, .historyNotInSnapshot,
             .staleConfigurationInSnapshot, .wipedDiskRejoins, .changeWithoutTrial, .absenceMeansRemoval, .longEntryUndoesSnapshot,
-            .learnerRunsAhead, .equalPriorityLeads, .demotionUndone:
+            .learnerRunsAhead, .equalPriorityLeads, .demotionUndone, .repairSkipsLearners:
             true
         default: false
         }
@@ -223,7 +223,7 @@ extension Sabotage {
     fileprivate var storm: Interval {
         switch self {
         case .staleLeaderUnanswered, .absenceMeansRemoval, .discardedTimeKept: .seconds(7)
-        case .wrongMemberKept, .equalPriorityLeads, .demotionUndone: .seconds(7)
+        case .wrongMemberKept, .equalPriorityLeads, .demotionUndone, .repairSkipsLearners: .seconds(7)
         case .conversionByMajority, .longestCopyConverted: .seconds(2)
         case .downloadFromLaggard, .restoredCopyDropped, .restoredMemberRejoins, .recycledUnderCopy, .damagedCopyTrimmed: .seconds(2)
         case .campaignsDoNotWait, .forwardsNotSplit, .logNotKept, .unknownEntryTaken, .changeWithoutQuorum, .changeWithoutTrial:
