@@ -1,6 +1,7 @@
 """Imports, restores and mirrors keep revisions safe, and accept every healthy input. KEYS=1000000 runs the deletions at full size."""
 
 import os
+import shutil
 import struct
 
 import pytest
@@ -58,6 +59,21 @@ def test_the_way_back_follows_large_deletions_as_one_revision(rig):
     delete_in_bulk(store, lease)
     eventually(lambda: etcd.get(b"marker") and etcd.count(b"k/") == 0, "etcd follows", 300, pause=0.1)
     equal({etcd.count(b"k/", revision) for revision in range(before, etcd.revision() + 1)}, {2 * keys, keys, 0})
+
+
+def test_the_way_back_stops_when_the_store_is_wiped(rig):
+    etcd, store = Etcd(rig).start(), Server(rig).start()
+    mirror = store.background("--timeout", "60s", "mirror", "--to-etcd", etcd.endpoint)
+    # The first key may arrive by the comparison. The second proves that the mirror watches.
+    for count in (1, 2):
+        store.ask("Put", key=b"k/%d" % count)
+        eventually(lambda count=count: etcd.count(b"k/") == count, "etcd follows")
+    store.kill()
+    shutil.rmtree(store.data)
+    store.start()
+    eventually(lambda: not mirror.is_running or etcd.count(b"k/") < 2, "the mirror meets the new store")
+    equal(etcd.count(b"k/"), 2)
+    true(mirror.wait_for_exit() != 0 and "the store was wiped" in mirror.log(), mirror.log())
 
 
 @pytest.mark.main_path
