@@ -22,6 +22,19 @@ import Testing
         #expect(found == limit)
     }
 
+    @Test(
+        "only unchanged code from a file is released",
+        arguments: [
+            ("1000-3000 r-xp 00001000 fe:00 42    /usr/bin/swiftwater\n", 0x1000..<0x3000),
+            ("1000-3000 rw-p 00001000 fe:00 42    /usr/bin/swiftwater\n", nil),
+            ("1000-3000 r--p 00001000 fe:00 42    /usr/bin/swiftwater\n", nil),
+            ("1000-3000 r-xp 00000000 00:00 0     [vdso]\n", nil),
+            ("1000-3000 r-xp 00000000 00:00 0 \n", nil),
+        ] as [(String, Range<UInt>?)])
+    func releasedCode(mapping: String, addresses: Range<UInt>?) {
+        #expect(ProgramCode.addresses(ofCode: mapping) == addresses)
+    }
+
     @Test("the quota derives from the budget, and rises when the upgrade is finalized", arguments: [(128, 8, 48), (8_320, 2_048, 4_963)])
     func quota(mebibytes: Int, before: Int, after: Int) {
         var options = MemberOptions()

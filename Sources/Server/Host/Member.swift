@@ -157,7 +157,7 @@ public actor Member {
         engine.input.turn.now = now
         engine.input.turn.processorDelay = delayGauge.delay
         engine.input.turn.wallMs = wallMs
-        if let bytes = gauge.measure(at: now, written: engine.node.replica.bytesWritten) {
+        if let bytes = gauge.measure(at: now, allocated: engine.node.replica.bytesWritten + store.watches.allocatedBytes) {
             engine.input.turn.memoryInUse = bytes
             store.ledger.setShortOfMemory(engine.node.replica.memoryStatus.isShort)
         }

@@ -13,7 +13,8 @@ struct MemoryGauge: ~Copyable {
     private let budget: Int
     private let bounds: MemoryBounds
     private let releaseFreeMemory: () -> Void
-    private var due = (at: Instant.zero, written: 0)
+    private var due = (at: Instant.zero, allocated: 0)
+    private var hasReleasedCode = false
 
     init(_ options: MemberOptions) {
         (budget, releaseFreeMemory) = (options.memory.bytes, options.releaseFreeMemory)
@@ -23,15 +24,17 @@ struct MemoryGauge: ~Copyable {
 
     deinit { if file >= 0 { close(file) } }
 
-    /// Nil if the last measurement is recent enough. `written`: `Keyspace.bytesWritten`.
-    mutating func measure(at now: Instant, written: Int) -> Int? {
-        guard now >= due.at || written >= due.written, var bytes = read() else { return nil }
+    /// Nil if the last measurement is recent enough. `allocated`: the total that writes and watches have taken so far.
+    mutating func measure(at now: Instant, allocated: Int) -> Int? {
+        guard now >= due.at || allocated >= due.allocated, var bytes = read() else { return nil }
         // The allocator keeps free pages for a while. They must not cost a reader its version.
         if bytes >= bounds.history {
             releaseFreeMemory()
+            // Much of the resident code ran only during the start, or merely lies beside code that ran.
+            if !exchange(&hasReleasedCode, with: true) { ProgramCode.release() }
             bytes = read() ?? bytes
         }
-        due = (now + .milliseconds(bytes >= budget / 2 ? 20 : 250), written + bounds.stride)
+        due = (now + .milliseconds(bytes >= budget / 2 ? 20 : 250), allocated + bounds.stride)
         return bytes
     }
 

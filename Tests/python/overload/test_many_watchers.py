@@ -1,5 +1,6 @@
 """Well-behaved watchers at a small member: very many of them, and on a slow link."""
 
+import concurrent.futures
 import contextlib
 import os
 import sys
@@ -14,7 +15,7 @@ from rig import ROOT
 from sized import Sized, puts
 from work import gauge
 
-pytestmark = pytest.mark.suite(seconds=40, needs_root=True)
+pytestmark = pytest.mark.suite(seconds=60, needs_root=True)
 
 
 def test_readers_on_a_slow_link_are_paced_and_none_is_reset(rig):
@@ -38,9 +39,12 @@ def watch_all_it_admits(stack, member):
 
 
 def fill_to_quota(store):
-    with pytest.raises(grpc.RpcError, match="space exceeded"):
-        for first in range(0, 100_000, 100):
-            store.kv.Txn(puts(b"full/", range(first, first + 100), 4_000), timeout=60)
+    """A member that is short of memory may pace a lone writer to one request a second, so four write at once."""
+    def write(first):
+        store.kv.Txn(puts(b"full/", range(first, first + 100), 4_000), timeout=60)
+
+    with pytest.raises(grpc.RpcError, match="space exceeded"), concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(write, range(0, 100_000, 100)))
 
 
 @pytest.mark.parametrize("mebibytes, is_full_first, least", [(256, False, 120_000), (256, True, 100_000), (128, True, 16_384)])

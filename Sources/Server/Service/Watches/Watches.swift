@@ -52,8 +52,10 @@ public final class Watches {
 
     /// Shorter keys are not counted, so long ones cannot keep them out.
     private static let longKeys = 512
-    /// What a full store needs beside its keys while they are overwritten.
-    private static let roomForWrites = 24 << 20
+    /// What a full store needs beside its keys while they are overwritten, with the code that this runs.
+    private static let roomForWrites = 26 << 20
+    /// The most that a watch with short keys takes.
+    private static let bytesPerWatch = 1 << 10
 
     public let pacer: EventPacer
     private let engine: Engine
@@ -63,6 +65,8 @@ public final class Watches {
     private var lastPrefix = Prefix(LoadName())
     /// Since the last `endAll`, which a stopping member calls in every turn.
     private var hasNewWatches = false
+    /// An upper bound on the memory of all watches so far, including those that have ended.
+    private(set) var allocatedBytes = 0
     /// Bytes that listeners have copied for single watchers in this turn.
     public var bytesCopied = 0
     /// Listeners count the events that they send.
@@ -91,6 +95,7 @@ public final class Watches {
             throw ledger.refusal(.watchedBytes)
         }
         hasNewWatches = true
+        allocatedBytes += Self.bytesPerWatch + size
         return WatchID(watches.add(Watch(listener: listener, call: call, prefix: prefix, keyBytes: size < Self.longKeys ? 0 : size)))
     }
 
