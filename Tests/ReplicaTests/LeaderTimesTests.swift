@@ -35,6 +35,25 @@ struct LeaderTimesTests {
         #expect([1_900, 4_000, 8_000].map { times.revision(at: $0, asked: moment(wallMs)) } == [1, expected, 2])
     }
 
+    @Test("A leader that is left alone cannot date an entry that the removed member may have applied")
+    func leftAlone() {
+        let cluster = VirtualCluster(2)
+        let leader = cluster.electLeader()
+        var times = AppliedTimes()
+        let write = Command.single(.set(key: "a", value: .data("v")))
+        for wallMs in stride(from: UInt64(50), through: 5_000, by: 50) {
+            if wallMs == 2_000 {
+                leader.isWorkHung = true
+                _ = cluster.ask(leader.number, .write(write.encode(), session: 0, sequence: 0).allowing(LongEntry.allowance))
+                _ = cluster.ask(leader.number, .changeMembers(.remove(name: "n\(3 - leader.number)")))
+            }
+            cluster.run(for: .milliseconds(50))
+            times.note(leader.replica!.replica, at: moment(wallMs))
+        }
+        #expect(leader.replica!.replica.memberCount == 1)
+        #expect([1_900, 4_000].map { times.revision(at: $0, asked: moment(5_000)) } == [1, nil])
+    }
+
     @Test("A leader that is asked before its first turn after a pause names no revision for the pause, unless alone", arguments: [1, 3])
     func askedOnResuming(members: Int) {
         let cluster = VirtualCluster(members)

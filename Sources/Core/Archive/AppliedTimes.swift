@@ -78,8 +78,9 @@ public struct AppliedTimes: Sendable {
     }
 
     private mutating func noteBacklog(_ replica: borrowing Replica, wallMs: UInt64) {
-        let isShared = replica.memberCount > 1 && replica.limits.sabotage != .slowLeaderOnTime
-        guard isShared, replica.appliedIndex < replica.knownCommit else {
+        // A removed member may have applied the entries before its removal.
+        let isShared = replica.memberCount > 1 || replica.appliedIndex < replica.configurationIndex
+        guard isShared, replica.appliedIndex < replica.knownCommit, replica.limits.sabotage != .slowLeaderOnTime else {
             backlog = nil
             return
         }
