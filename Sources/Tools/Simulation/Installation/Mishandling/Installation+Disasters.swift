@@ -112,7 +112,7 @@ extension Installation {
                 disasters.invitation = "\(FollowCode(new, replacing: old))"
             }
             let mayMiss = disasters.hasRebuilt && release.episodesLeft > 0 && stragglers.isEmpty
-            let returning = lost.filter { $0.isEnabled || !mayMiss || !oneIn(4) }.map(\.number)
+            let returning = lost.filter { $0.isEnabled || !mayMiss || !oneIn(4) || disasters.isReturnDue }.map(\.number)
             installer.steps += bringBack(returning) + (stragglers.isEmpty ? [] : bringBack(stragglers))
             installer.steps += [pause(10), .once("check the recovery") { [unowned self] in checkRecovery() }]
             // The codes do no harm.
@@ -145,8 +145,10 @@ extension Installation {
         noteBestCopy(beside: member)
         guard !disasters.early.isEmpty else { return disturb() }
         disasters.isDisturbed = true
+        disasters.isReturnDue = true
         later(dice.milliseconds(0...8_000)) { [self, early = exchange(&disasters.early, with: [])] in
             note(nil, "\(early.map(\.name)) return")
+            disasters.isReturnDue = false
             release.away.removeAll { number in early.contains { $0.number == number } }
             early.forEach(enable)
         }

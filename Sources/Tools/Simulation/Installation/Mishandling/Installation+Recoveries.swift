@@ -23,6 +23,8 @@ struct Disasters {
     var invitation: String?
     /// These lost machines return during the rebuild, which counts as a further fault.
     var early: [Machine] = []
+    /// Their return is scheduled, so they cannot miss this recovery.
+    var isReturnDue = false
     var isDisturbed = false
 
     mutating func begin() {
