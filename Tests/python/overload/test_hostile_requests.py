@@ -270,18 +270,21 @@ def test_a_greeting_with_names_of_combining_marks_costs_little(cluster):
 def test_a_follower_is_not_ready_while_it_works_off_a_backlog(cluster):
     fill(cluster, 5_000)
     place = 2 if cluster.leader().name == "n2" else 1
-    cluster[place].pause()
-    try:
-        enough = processor_seconds(loops(cluster[0])) + 3
-        while processor_seconds(loops(cluster[0])) < enough:
-            ask(cluster, "KV/Transact", *[costly({"delete": {"key": b"a"}})] * 50)
-    finally:
-        cluster[place].resume()
 
     def readiness():
         with contextlib.closing(http.client.HTTPConnection(cluster.endpoints[place], timeout=60)) as client:
             client.request("GET", "/readyz")
             answer = client.getresponse()
             return answer.status, answer.read()
+
+    enough = processor_seconds(loops(cluster[0])) + 3
+    while processor_seconds(loops(cluster[0])) < enough:
+        # It answers between the batches. After a long silence it would get a snapshot, which leaves no backlog.
+        readiness()
+        cluster[place].pause()
+        try:
+            ask(cluster, "KV/Transact", *[costly({"delete": {"key": b"a"}})] * 50)
+        finally:
+            cluster[place].resume()
     eventually(lambda: b"behind in applying" in readiness()[1], "it tells of its backlog")
     eventually(lambda: readiness()[0] == 200, "it is ready again")
