@@ -77,7 +77,8 @@ public struct MemoryBudget: Sendable, Equatable {
         guard let file = fopen(path, "re") else { return [] }
         defer { fclose(file) }
         var buffer = [UInt8](repeating: 0, count: 16 << 10)
-        let count = fread(&buffer, 1, buffer.count, file)
-        return buffer[..<count].split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) }
+        var text: [UInt8] = []
+        while case let count = fread(&buffer, 1, buffer.count, file), count > 0 { text += buffer[..<count] }
+        return text.split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) }
     }
 }

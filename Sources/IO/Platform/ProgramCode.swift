@@ -4,13 +4,7 @@ import Glibc
 public enum ProgramCode {
     /// Takes the code's pages out of the resident size. They stay in the page cache, and those that run again are mapped again.
     public static func release() {
-        guard let maps = fopen("/proc/self/maps", "re") else { return }
-        defer { fclose(maps) }
-        var line: UnsafeMutablePointer<CChar>?
-        var capacity = 0
-        defer { free(line) }
-        while getline(&line, &capacity, maps) > 0, let line {
-            guard let range = addresses(ofCode: String(cString: line)) else { continue }
+        for range in MemoryBudget.lines(of: "/proc/self/maps").compactMap(addresses(ofCode:)) {
             madvise(UnsafeMutableRawPointer(bitPattern: range.lowerBound), range.count, MADV_DONTNEED)
         }
     }
