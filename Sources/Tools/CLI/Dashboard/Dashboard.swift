@@ -28,10 +28,10 @@ struct DashboardArguments: Tool {
         let (thread, started, stopped) = (LoopThread(name: "dashboard"), BlockingBox<Result<String, NetworkError>>(), BlockingBox<Bool>())
         let interrupts = Interrupts([SIGINT, SIGTERM, SIGHUP]) { _ in stopped.put(true) }
         defer { interrupts.end() }
-        // The thread runs until the process ends.
         thread.start()
-        thread.loop.perform { [port, allowWrites] in
-            let relay = Relay(thread.loop, client, allowsWrites: allowWrites)
+        defer { thread.stop() }
+        thread.loop.perform { [port, allowWrites, loop = thread.loop] in
+            let relay = Relay(loop, client, allowsWrites: allowWrites)
             started.put(Result { () throws(NetworkError) in try relay.serve(members, from: port ?? 0) })
         }
         let url: String
