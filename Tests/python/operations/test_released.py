@@ -8,7 +8,7 @@ from expect import eventually
 from rig import ROOT, free_address
 
 pytestmark = pytest.mark.suite(basic=True)
-RELEASES = ["57206bb", "7acef32", "6e8dfc39", "fb3777c1", "346d7d8d", "4870af22"]
+RELEASES = ["57206bb", "7acef32", "6e8dfc39", "fb3777c1", "346d7d8d", "4870af22", "75c05b3f"]
 WITH_ARCHIVE = RELEASES[2:]
 
 
