@@ -1,6 +1,5 @@
 import Base
 import Console
-import Dispatch
 import Glibc
 import Keyspace
 
@@ -34,27 +33,13 @@ struct ChangeCommand: Sendable {
 
     /// Waits for its end. When the task is cancelled, the command is ended too.
     func run() async throws(Failure) -> ChildProcess.Ending {
-        var ends: [Int32] = [0, 0]
-        guard pipe(&ends) == 0 else { throw Failure(cannot: "make", "a pipe") }
-        // A child that held an end would keep the pipe open.
-        for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
-        let (reading, writing) = (ends[0], ends[1])
+        // A write to a pipe would block for as long as a daemon of the command holds the other end.
+        let file = openMemoryFile()
+        guard file >= 0 else { throw Failure(cannot: "create", "the command's input") }
+        defer { close(file) }
+        guard write(input, to: file), lseek(file, 0, SEEK_SET) == 0 else { throw Failure(cannot: "write", "the command's input") }
         let ending = BlockingBox<ChildProcess.Ending>()
-        let child: ChildProcess
-        do throws(Failure) {
-            child = try ChildProcess(shell: command, environment: environment, input: reading) { ending.put($0) }
-        } catch {
-            close(reading)
-            close(writing)
-            throw error
-        }
-        // The child alone reads: when it ends before it has read everything, the write ends, too.
-        close(reading)
-        let input = input
-        return await child.ended(ending) {
-            // It need not read its input.
-            _ = write(input, to: writing)
-            close(writing)
-        }
+        let child = try ChildProcess(shell: command, environment: environment, input: file) { ending.put($0) }
+        return await child.ended(ending)
     }
 }

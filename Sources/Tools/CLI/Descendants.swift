@@ -1,4 +1,5 @@
 import Base
+import Console
 import Glibc
 
 /// The processes that this one starts from now on, and all that those start. Without /proc, it finds none.
@@ -29,12 +30,7 @@ struct Descendants: Sendable {
     init() { earlier = Dictionary(scan().map { ($0.id, $0.startTime) }) { first, _ in first } }
 
     /// Makes this process, instead of init, the parent of its orphaned descendants.
-    static func adoptOrphans(_ isOn: Bool) {
-        // Swift does not import variadic functions.
-        let prctl = unsafeBitCast(dlsym(nil, "prctl"), to: (@convention(c) (Int32, UInt, UInt, UInt, UInt) -> Int32)?.self)
-        let setChildSubreaper: Int32 = 36
-        _ = prctl?(setChildSubreaper, isOn ? 1 : 0, 0, 0, 0)
-    }
+    static func adoptOrphans(_ isOn: Bool) { _ = prctl(.setChildSubreaper, isOn ? 1 : 0) }
 
     /// Reaps the orphans that have ended, and leaves `child` to its owner. Returns whether any descendant may be left.
     func reapOrphans(except child: pid_t?) -> Bool {
@@ -46,22 +42,23 @@ struct Descendants: Sendable {
         }
     }
 
-    /// Sends SIGTERM to all of them, and returns their IDs. They are stopped meanwhile, so that no new process escapes, and so that the
-    /// commands which their signal handlers start get no signal.
-    func terminate() -> [pid_t] {
+    /// Sends a signal to all of them but `spared`, and returns their IDs. They are stopped meanwhile, so that no new process escapes, and so
+    /// that the commands which their signal handlers start get no signal.
+    func terminate(with signal: Int32, sparing spared: pid_t? = nil) -> [pid_t] {
         var stopped: [pid_t] = []
         // A scan can miss a process whose parent exits during it, so the first scan without news is not the last.
         var quietScans = 0
         for _ in 0..<Self.maxScans where quietScans < 2 {
             let known = Set(stopped)
-            let found = scan().map(\.id).filter { !known.contains($0) }
+            let found = scan().map(\.id).filter { !known.contains($0) && $0 != spared }
             for id in found { kill(id, SIGSTOP) }
             stopped += found
             quietScans = found.isEmpty ? quietScans + 1 : 0
         }
-        for id in stopped { kill(id, SIGTERM) }
+        let refused = stopped.filter { kill($0, signal) != 0 && errno == EPERM }
         // Children continue first, so a shell with job control never sees a stopped job.
         for id in stopped.reversed() { kill(id, SIGCONT) }
+        for id in refused { writeErrors("cannot stop process \(id) of the command: it belongs to another user\n") }
         return stopped
     }
 

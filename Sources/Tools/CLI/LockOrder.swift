@@ -3,6 +3,7 @@ import Client
 import Console
 import EventLoop
 import Keyspace
+import Synchronization
 
 /// What `lock` and `elect` do.
 struct LockOrder: Equatable, Sendable {
@@ -34,6 +35,14 @@ struct LockOrder: Equatable, Sendable {
         guard wait != nil else { throw UsageError("--wait takes 0 or a duration such as 30s, not '\(text)'") }
     }
 
+    func explanation(of loss: LockLoss) -> String {
+        switch loss {
+        case .outOfTouch:
+            "no member responded for \(Durations.whole(milliseconds: ttl.milliseconds)): another client may hold \(name) by now"
+        case .ended: "\(name) is lost: its lease expired or its key was deleted"
+        }
+    }
+
     static func explanation(ofBlockingKey key: Bytes) -> String {
         "the key \(Quoting.word(key)) has no lease, and blocks the lock's queue; delete that key, or choose another name for the lock"
     }
@@ -51,8 +60,9 @@ extension CommandReference {
             details: [
                 "Waiters acquire the lock in arrival order. Exits with the command's exit code.",
                 "On a signal, the command and all its descendants receive SIGTERM, and the lock is released once they have ended.",
-                "If the lock is lost, they receive SIGTERM too, and the exit code is 2. SWIFTWATER_LOCK_TOKEN is a fencing",
-                "token: it increases with each holder, so other systems can reject writes from an earlier one.",
+                "If the lock is lost, they receive SIGTERM, and SIGKILL \(SupervisedCommand.graceSeconds) seconds later; the exit code is 2.",
+                "If swiftwater itself is killed, so are they. SWIFTWATER_LOCK_TOKEN is a fencing token: it increases with",
+                "each holder, so other systems can reject writes from an earlier one.",
                 "Without a command: prints the token, and holds the lock until Ctrl-C.",
             ],
             options: [ttl, wait], arguments: [.lock, .value],
@@ -76,9 +86,18 @@ extension Runner {
         }
         let deadline = order.wait.map { Loop.now + $0 } ?? .never
         let interrupted = order.command.isEmpty ? Printed() : failed("interrupted: the command was not run", code: .unavailable)
+        let command = SupervisedCommand()
+        let hasReportedLoss = Atomic(false)
+        @Sendable func onLoss(_ loss: LockLoss) {
+            command.lockWasLost()
+            hasReportedLoss.store(true, ordering: .relaxed)
+            writeErrors(failed(order.explanation(of: loss)).errors)
+        }
         do {
-            return try await client.withLock(order.name, value: value, ttl: order.ttl, until: deadline) { [self] held in
-                guard order.command.isEmpty else { return Printed(code: try await run(order.command, holding: held)) }
+            return try await client.withLock(order.name, value: value, ttl: order.ttl, until: deadline, onLoss: onLoss) { [self] held in
+                guard order.command.isEmpty else {
+                    return Printed(code: try await command.run(order.command, environment: Self.environment(of: held)).exitCode)
+                }
                 var goesOn = write(line(held))
                 // Hours, until it is cancelled.
                 while goesOn { do { try await Task.sleep(nanoseconds: 1 << 42) } catch { goesOn = false } }
@@ -89,11 +108,8 @@ extension Runner {
             throw error
         } catch let failure as Failure {
             return Printed(errors: "\(failure)\n", code: failure.code)
-        } catch LockLoss.outOfTouch {
-            let ttl = Durations.whole(milliseconds: order.ttl.milliseconds)
-            return failed("no member responded for \(ttl): another client may hold \(order.name) by now")
-        } catch LockLoss.ended {
-            return failed("\(order.name) is lost: its lease expired or its key was deleted")
+        } catch let loss as LockLoss {
+            return hasReportedLoss.load(ordering: .relaxed) ? Printed(code: .clusterError) : failed(order.explanation(of: loss))
         } catch let timeout as LockTimeout {
             let cause = timeout.blockingKey.map(LockOrder.explanation) ?? "another client holds \(order.name)"
             return failed("gave up waiting: \(cause)", code: .unavailable)
@@ -106,13 +122,8 @@ extension Runner {
         Printed(errors: style == .json ? JSONText.of([("error", message)]).text + "\n" : message + "\n", code: code)
     }
 
-    private func run(_ command: [Bytes], holding lock: HeldLock) async throws -> ExitCode {
-        let environment = [Bytes(utf8: "SWIFTWATER_LOCK_TOKEN=\(lock.token)"), Bytes(utf8: "SWIFTWATER_LOCK_KEY=").appending(lock.key)]
-        return switch try await SupervisedCommand().run(command, environment: environment) {
-        case .exited(let code): ExitCode(rawValue: code)
-        // As a shell says it.
-        case .killed(let signal): ExitCode(rawValue: 128 + signal)
-        }
+    private static func environment(of lock: HeldLock) -> [Bytes] {
+        [Bytes(utf8: "SWIFTWATER_LOCK_TOKEN=\(lock.token)"), Bytes(utf8: "SWIFTWATER_LOCK_KEY=").appending(lock.key)]
     }
 
     private func line(_ held: HeldLock) -> [UInt8] {

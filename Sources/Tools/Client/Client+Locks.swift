@@ -38,12 +38,14 @@ extension Client {
         _ name: Bytes, value: Bytes = Bytes(), ttl: Interval = .seconds(10),
         _ body: @escaping @Sendable (HeldLock) async throws -> Value
     ) async throws -> Value {
-        try await withLock(name, value: value, ttl: ttl, until: .never, body)
+        try await withLock(name, value: value, ttl: ttl, until: .never, onLoss: { _ in }, body)
     }
 
-    /// Throws `LockTimeout` at the deadline, but takes a free lock even after it.
+    /// Throws `LockTimeout` at the deadline, but takes a free lock even after it. `onLoss` is called as soon as a held lock is lost, even
+    /// if `body` was cancelled before.
     package func withLock<Value: Sendable>(
-        _ name: Bytes, value: Bytes, ttl: Interval, until deadline: Instant, _ body: @escaping @Sendable (HeldLock) async throws -> Value
+        _ name: Bytes, value: Bytes, ttl: Interval, until deadline: Instant, onLoss: @Sendable (LockLoss) -> Void,
+        _ body: @escaping @Sendable (HeldLock) async throws -> Value
     ) async throws -> Value {
         var place = try await enqueue(name, value: value, ttl: ttl)
         let hasEntered = Atomic(false)
@@ -51,9 +53,11 @@ extension Client {
             do {
                 let result = try await whileKeeping(place) { lock in
                     try await self.waitForTurn(lock, name, until: deadline)
+                    hasEntered.store(true, ordering: .sequentiallyConsistent)
                     try Task.checkCancellation()
-                    hasEntered.store(true, ordering: .relaxed)
                     return try await body(lock)
+                } onLoss: { loss in
+                    if hasEntered.load(ordering: .sequentiallyConsistent) { onLoss(loss) }
                 }
                 await giveBack(place.lease)
                 return result
@@ -115,11 +119,12 @@ extension Client {
     }
 
     private func whileKeeping<Value: Sendable>(
-        _ place: QueuePlace, _ body: @escaping @Sendable (HeldLock) async throws -> Value
+        _ place: QueuePlace, _ body: @escaping @Sendable (HeldLock) async throws -> Value, onLoss: (LockLoss) -> Void
     ) async throws -> Value {
         let lock = place.lock
-        // Not a child task: a cancelled body keeps the lock until it has ended.
+        // Not child tasks: a cancelled body keeps the lock until it has ended, and can still lose it.
         let renewal = Task { await keepAlive(place.lease, requestedAt: place.requestedAt) }
+        let deletion = Task { try await waitUntilGone(lock.key, created: lock.token) }
         let steps = await withTaskGroup(of: Step<Value>.self) { group in
             group.addTask {
                 switch await renewal.value {
@@ -129,8 +134,8 @@ extension Client {
                 }
             }
             group.addTask {
-                do throws(ClientError) {
-                    try await self.waitUntilGone(lock.key, created: lock.token)
+                do {
+                    try await deletion.value
                     return .lost(.ended)
                 } catch {
                     // Cancelled, or no member tells of changes: then the lease alone says whether the lock is held.
@@ -148,8 +153,10 @@ extension Client {
             for await step in group {
                 if case .cancelled = step { continue }
                 if case .done = step { renewal.cancel() }
-                steps.append(step)
+                deletion.cancel()
                 group.cancelAll()
+                if case .lost(let loss) = step, steps.isEmpty { onLoss(loss) }
+                steps.append(step)
             }
             return steps
         }

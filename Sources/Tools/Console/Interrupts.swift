@@ -12,6 +12,13 @@ package struct Interrupts {
     /// How many signals other than SIGCHLD this process has handled.
     package static var count: Int { received.load(ordering: .relaxed) }
 
+    /// Signals that the caller ignores, as `nohup` does SIGHUP. They stay ignored, for children too. `main` reads this first.
+    package static let ignoredAtStart = [SIGHUP, SIGINT, SIGQUIT, SIGPIPE, SIGTERM].filter { number in
+        var action = sigaction()
+        sigaction(number, nil, &action)
+        return unsafeBitCast(action.__sigaction_handler.sa_handler, to: Int.self) == unsafeBitCast(SIG_IGN, to: Int.self)
+    }
+
     /// `handler` is called on a thread of its own.
     package init(_ signals: [Int32], _ handler: @escaping @Sendable (Int32) -> Void) {
         thread.start()
@@ -19,7 +26,7 @@ package struct Interrupts {
         let isWatching = BlockingBox<Bool>()
         loop.perform {
             // The loop holds them until its thread stops.
-            for signal in signals {
+            for signal in signals where !Self.ignoredAtStart.contains(signal) {
                 _ = SignalWatcher(loop, signal: signal) {
                     if signal != SIGCHLD { Self.received.add(1, ordering: .relaxed) }
                     handler(signal)

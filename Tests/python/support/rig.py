@@ -26,6 +26,10 @@ PORTS_LOCK = threading.Lock()
 OWN_NETWORK = ["unshare", "-Urn", sys.executable, "-Sc", """import fcntl, os, socket, struct, sys
 fcntl.ioctl(socket.socket(), 0x8914, struct.pack("16sH22x", b"lo", 1))
 os.execv(sys.argv[1], sys.argv[1:])"""]
+# The programs leave an ignored signal ignored, as in a background job or under nohup. A handler is not inherited.
+for number in (signal.SIGINT, signal.SIGHUP):
+    if signal.getsignal(number) == signal.SIG_IGN:
+        signal.signal(number, lambda *_: None)
 
 
 def programs():

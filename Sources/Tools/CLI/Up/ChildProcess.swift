@@ -12,6 +12,20 @@ package final class ChildProcess: Sendable {
         case exited(Int32)
         case killed(signal: Int32)
 
+        /// From waitpid(2).
+        init(status: Int32) {
+            let signal = status & 0x7f
+            self = signal == 0 ? .exited(status >> 8 & 0xff) : .killed(signal: signal)
+        }
+
+        /// As a shell reports it.
+        var exitCode: ExitCode {
+            switch self {
+            case .exited(let code): ExitCode(rawValue: code)
+            case .killed(let signal): ExitCode(rawValue: 128 + signal)
+            }
+        }
+
         package var description: String {
             switch self {
             case .exited(let code): "exited with \(code)"
@@ -43,9 +57,15 @@ package final class ChildProcess: Sendable {
         DispatchQueue(label: "sh").async { onEnd(self.wait()) }
     }
 
-    /// Runs a program in our place: with our terminal, and whatever Ctrl-C sends to both of us.
-    init(inForeground words: [Bytes], environment: [Bytes], onEnd: @escaping @Sendable (Ending) -> Void) throws(Failure) {
-        id = try Self.spawn(words, environment, ownGroup: false) { _ in }
+    /// Runs this program again, in our process group. `words` start with its new name.
+    init(
+        copyOfThisProgram words: [Bytes], environment: [Bytes], passing descriptor: Int32, onEnd: @escaping @Sendable (Ending) -> Void
+    ) throws(Failure) {
+        // The link still works after an upgrade has replaced the file.
+        let program = access("/proc/self/exe", X_OK) == 0 ? "/proc/self/exe" : CommandLine.arguments[0]
+        id = try Self.spawn(words, environment, program: program, ownGroup: false) { actions in
+            posix_spawn_file_actions_adddup2(&actions, descriptor, descriptor)
+        }
         DispatchQueue(label: "command").async { onEnd(self.wait()) }
     }
 
@@ -56,24 +76,21 @@ package final class ChildProcess: Sendable {
         }
     }
 
-    /// Waits for the end that `onEnd` puts into the box. When the task is cancelled, the child is told to end.
-    func ended(_ ending: BlockingBox<Ending>, after work: @escaping @Sendable () -> Void = {}) async -> Ending {
+    /// Waits for the end that `onEnd` puts into the box. When the task is cancelled, the child's process group is told to end.
+    func ended(_ ending: BlockingBox<Ending>) async -> Ending {
         await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
-                DispatchQueue(label: "command").async {
-                    work()
-                    continuation.resume(returning: ending.take()!)
-                }
+                DispatchQueue(label: "command").async { continuation.resume(returning: ending.take()!) }
             }
         } onCancel: {
-            signal(SIGTERM)
+            signal(SIGTERM, toGroup: true)
         }
     }
 
     /// Sends a signal, unless the child has ended: its number may be another process's by then.
-    package func signal(_ number: Int32) {
+    package func signal(_ number: Int32, toGroup: Bool = false) {
         hasEnded.withLock { ended in
-            if !ended { kill(id, number) }
+            if !ended { kill(toGroup ? -id : id, number) }
         }
     }
 
@@ -86,9 +103,9 @@ package final class ChildProcess: Sendable {
 
     package var isRunning: Bool { hasEnded.withLock { !$0 } }
 
-    private static func spawn(
-        _ words: [Bytes], _ environment: [Bytes] = [], ownGroup: Bool = true, inherits: (String) -> Bool = { _ in true },
-        files: (inout posix_spawn_file_actions_t) -> Void
+    static func spawn(
+        _ words: [Bytes], _ environment: [Bytes] = [], program: String? = nil, ownGroup: Bool = true,
+        inherits: (String) -> Bool = { _ in true }, files: (inout posix_spawn_file_actions_t) -> Void
     ) throws(Failure) -> pid_t {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
@@ -101,7 +118,8 @@ package final class ChildProcess: Sendable {
         sigemptyset(&none)
         var defaults = sigset_t()
         sigemptyset(&defaults)
-        for number in [SIGINT, SIGTERM, SIGPIPE, SIGHUP] { sigaddset(&defaults, number) }
+        // The event loop ignores SIGPIPE.
+        if !Interrupts.ignoredAtStart.contains(SIGPIPE) { sigaddset(&defaults, SIGPIPE) }
         posix_spawnattr_setsigmask(&attributes, &none)
         posix_spawnattr_setsigdefault(&attributes, &defaults)
         posix_spawnattr_setpgroup(&attributes, 0)
@@ -120,7 +138,9 @@ package final class ChildProcess: Sendable {
         }
         variables.append(nil)
         var id: pid_t = 0
-        let failure = posix_spawnp(&id, arguments[0]!, &actions, &attributes, &arguments, &variables)
+        let path = copied(program.map(Bytes.init(utf8:)) ?? words[0])!
+        defer { free(path) }
+        let failure = posix_spawnp(&id, path, &actions, &attributes, &arguments, &variables)
         guard failure == 0 else {
             throw Failure("cannot start \(words[0]): \(String(cString: strerror(failure)))")
         }
@@ -135,8 +155,7 @@ package final class ChildProcess: Sendable {
             ended = true
             var status: Int32 = 0
             while waitpid(id, &status, 0) < 0, errno == EINTR {}
-            let signal = status & 0x7f
-            return signal == 0 ? .exited(status >> 8 & 0xff) : .killed(signal: signal)
+            return Ending(status: status)
         }
     }
 }
