@@ -1,4 +1,4 @@
-"""The maintainer scripts of swiftwater-etcd, run by real dpkg in a temporary root."""
+"""The maintainer scripts of both packages, run by real dpkg in a temporary root."""
 
 import os
 import shutil
@@ -19,7 +19,8 @@ class System:
         for path in (self.data, self.root / "var/lib/dpkg"):
             path.mkdir(parents=True)
         # The scripts run outside a chroot, and must not reach this machine's systemd.
-        (directory / "systemctl").symlink_to(shutil.which("true"))
+        for name in ("systemctl", "deb-systemd-helper"):
+            (directory / name).symlink_to(shutil.which("true"))
 
     def dpkg(self, *words):
         command = ["dpkg", f"--root={self.root}", "--log=/dev/null", "--force-script-chrootless,not-root,bad-path", *words]
@@ -62,3 +63,25 @@ def test_once_replaced_etcd_server_never_deletes_the_data(system):
     assert system.replace_etcd({}) and system.dpkg("--remove", "swiftwater-etcd")
     assert not system.replace_etcd({"usr/bin/taken": ""})
     assert system.dpkg("--purge", "etcd-server") and system.data.exists()
+
+
+def test_a_purge_of_the_replacement_keeps_the_data_and_says_where(system, capfd):
+    assert system.replace_etcd({}) and system.dpkg("--purge", "swiftwater-etcd")
+    assert system.data.exists() and "kept the data in /var/lib/etcd" in capfd.readouterr().out
+
+
+@pytest.mark.parametrize("own", [[], ["var/lib/swiftwater/data/log", "var/backups/swiftwater/one", "etc/swiftwater/archive.key"]])
+def test_a_purge_keeps_data_backups_and_keys_and_says_where(tmp_path, capfd, own):
+    system, settings = System(tmp_path), "etc/swiftwater/swiftwater.yaml"
+    script = (ROOT / "packaging/debian/postrm").read_text()
+    assert system.install("swiftwater", {"DEBIAN/postrm": script, "DEBIAN/conffiles": f"/{settings}\n", settings: ""})
+    for folder in ("var/lib/swiftwater", "var/backups/swiftwater", "var/log/swiftwater"):
+        (system.root / folder).mkdir(parents=True)
+    for path in own:
+        (system.root / path).parent.mkdir(exist_ok=True)
+        (system.root / path).write_text("precious")
+    assert system.dpkg("--purge", "swiftwater")
+    assert all((system.root / path).read_text() == "precious" for path in own) and not (system.root / settings).exists()
+    left = {f"/{path.relative_to(system.root)}" for pattern in ("etc/swiftwater", "var/*/swiftwater") for path in system.root.glob(pattern)}
+    named = {line.split()[-1] for line in capfd.readouterr().out.splitlines() if line.startswith("swiftwater: kept")}
+    assert left == named and len(left) == len(own)
