@@ -73,7 +73,7 @@ archive:
   interval: 1s
   # A secret of AWS_* variables. For a web identity, use serviceAccount.annotations instead.
   credentialsSecret: ""
-  # A secret whose entry archive.key encrypts the archive.
+  # A secret whose entry archive.key encrypts the archive. To stop encrypting, also name a new archive.
   keySecret: ""
 
 # The code that a waiting pod prints, to rebuild the cluster, follow it, or confirm a restore. It is safe to leave set.
@@ -94,7 +94,10 @@ initContainers: []
 sidecars: []
 
 service:
+  # NodePort and LoadBalancer need client TLS, and either users or client certificates.
   type: ClusterIP
+  # Allows them without, as on a private network.
+  allowInsecure: false
   clusterIP: ""
   annotations: {}
   loadBalancerSourceRanges: []
@@ -161,7 +164,7 @@ metrics:
     additionalLabels: {}
     rules: []
 
-# The job that removes members before their pods go.
+# The jobs that remove members before their pods go.
 preUpgradeJob:
   podAnnotations: {}
   podLabels: {}

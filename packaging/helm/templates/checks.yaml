@@ -30,6 +30,15 @@
 {{- fail "auth.peer asks for TLS, but it is off: set auth.peer.secureTransport=true" -}}
 {{- end -}}
 
+{{- if and (ne .Values.service.type "ClusterIP") (not .Values.service.allowInsecure) -}}
+{{- $exposed := printf "service.type=%s exposes the store outside Kubernetes" .Values.service.type -}}
+{{- if not $auth.client.secureTransport -}}
+{{- fail (print $exposed " without TLS: set auth.client.secureTransport=true, or service.allowInsecure=true") -}}
+{{- else if not (or (include "swiftwater.rootSecret" .) (include "swiftwater.clientTLS" . | fromYaml).isMutual) -}}
+{{- fail (print $exposed " to anybody: set auth.rbac.create=true, auth.client.enableAuthentication=true, or service.allowInsecure=true") -}}
+{{- end -}}
+{{- end -}}
+
 {{- if and $archive.url $archive.existingClaim -}}
 {{- fail "set archive.url or archive.existingClaim, not both" -}}
 {{- end -}}
