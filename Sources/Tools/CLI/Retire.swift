@@ -12,14 +12,17 @@ struct RetireArguments: Tool {
         commandName: "swiftwater retire", abstract: "Remove members that are about to be stopped for good, if the cluster has them.",
         discussion: """
             For automation that runs before every deployment. It removes the named members one at a time, each only if a majority of the \
-            rest is reachable. If the member list cannot be read, it fails only while something listens at one of the addresses, so that \
-            a stopped or broken cluster can still be deployed.
+            rest is reachable. It fails if one of them runs or stays listed, or if an endpoint accepts connections and does not \
+            answer. It succeeds if no endpoint has a member list within --timeout, so that a stopped cluster can still be repaired.
             """)
 
     @Argument(help: ArgumentHelp("A member, and its address for clients.", valueName: "name=host:port")) var members: [String]
 
     @Flag(help: "Succeed without removing anybody if the cluster has no leader. For a deployment that may be its repair.")
     var onlyWithLeader = false
+
+    @Flag(help: "Fail if no endpoint has a member list. For a deployment that is known to shrink the cluster.")
+    var requireList = false
 
     @Flag(help: "Call only --endpoints and the named members. A cluster on copied volumes may still list the original's addresses.")
     var onlyTheseAddresses = false
@@ -29,14 +32,24 @@ struct RetireArguments: Tool {
             guard let member = NamedAddress(text) else { throw UsageError("'\(text.abridged)' is not of the form NAME=HOST:PORT") }
             return member
         }
-        let (running, isJSON) = (Self.listening(among: leaving), connection.output == .json)
+        let isJSON = connection.output == .json
+        let addresses = leaving.map { Endpoint(host: $0.address.host, port: $0.address.port) }
+        let listening = Self.listening(among: addresses)
+        let running = zip(leaving, addresses).filter { listening.contains($1) }.map(\.0.name)
         // Stopped members first, because they count against the quorum.
         let names = leaving.map(\.name).filter { !running.contains($0) } + running.reversed()
+        // A sign-in needs a quorum, so only the endpoints' own lists tell whether a failure below leaves stopped members listed.
+        let asksLists = running.isEmpty && !onlyWithLeader
+        let (known, silent) = asksLists ? try Self.memberNames(in: program, connection) : ([], [])
+        let stillListed = known.map { names.filter($0.contains) }
+        let hanging = Self.listening(among: silent)
+        var connection = connection
+        // A cluster that has nobody to remove may lack its quorum, and its repair must not wait.
+        if asksLists, stillListed?.first == nil { connection.timeout = connection.timeout.map { min($0, ClientOptions().timeout) } }
         let client: Client
-        let named = leaving.filter { running.contains($0.name) }.map { Endpoint(host: $0.address.host, port: $0.address.port) }
-        do { client = try program.client(connection, andOnly: onlyTheseAddresses ? named : nil) } catch {
+        do { client = try program.client(connection, andOnly: onlyTheseAddresses ? listening : nil) } catch {
             guard running.isEmpty else { throw error }
-            return Self.report([], excuse: Self.unread("\(error)"), isJSON: isJSON)
+            return withoutStatus("\(error)", stillListed, hanging: hanging, isJSON: isJSON)
         }
         defer { blocking { await client.close() } }
         return blocking {
@@ -57,7 +70,7 @@ struct RetireArguments: Tool {
                 }
                 return Self.report(listed ?? [], excuse: nil, isJSON: isJSON)
             } catch {
-                if listed == nil, running.isEmpty { return Self.report([], excuse: Self.unread("\(error)"), isJSON: isJSON) }
+                if listed == nil, running.isEmpty { return withoutStatus("\(error)", stillListed, hanging: hanging, isJSON: isJSON) }
                 return Runner(client: client, style: isJSON ? .json : .plain, write: writeAll).printed(error)
             }
         }
@@ -69,7 +82,31 @@ struct RetireArguments: Tool {
         return await client.statusOfAll().compactMap(\.status).max { $0.commitIndex < $1.commitIndex } ?? first
     }
 
-    private static func unread(_ error: String) -> String { "none of them is running, and the member list cannot be read: \(error)" }
+    private static func memberNames(
+        in program: Program, _ connection: Grammar.Connection
+    ) throws(UsageError) -> (names: [String]?, silent: [Endpoint]) {
+        var options = connection.timeout.map { ClientOptions(timeout: $0) } ?? ClientOptions()
+        // A member that hangs in its handshake must time out as one that hangs later does.
+        options.connectTimeout = options.statusTimeout * 2
+        // A hook may run before the upgrade has created its certificates.
+        options.credentials = try? program.credentials(connection)
+        let client = Client(endpoints: try program.cluster(connection, options), options: options)
+        defer { blocking { await client.close() } }
+        return blocking { await client.memberNames() }
+    }
+
+    /// The result if none of the members runs, and the cluster gives no status. `stillListed` is nil if no endpoint has given its list.
+    private func withoutStatus(_ cause: String, _ stillListed: [String]?, hanging: [Endpoint], isJSON: Bool) -> Printed {
+        if let stillListed, !stillListed.isEmpty {
+            let remedy = "Stopped members count towards the quorum. If it is lost, start them, and retire them while they run"
+            return Printed(errors: "could not remove \(stillListed.joined(separator: ", ")): \(cause)\n\(remedy)\n", code: .clusterError)
+        }
+        if stillListed == nil, requireList || !hanging.isEmpty {
+            let errors = "could not read the member list: \(cause)\nTry again when the remaining members answer\n"
+            return Printed(errors: errors, code: .noAnswer)
+        }
+        return Self.report([], excuse: "none of them is running, or known to be a member: \(cause)", isJSON: isJSON)
+    }
 
     private static func report(_ removed: [String], excuse: String?, isJSON: Bool) -> Printed {
         guard !isJSON else { return Printed(line: JSONText.of([("removed", removed), ("checked", excuse == nil)]).text) }
@@ -77,14 +114,14 @@ struct RetireArguments: Tool {
         return Printed(line: removed.isEmpty ? "none of them is a member" : "removed \(removed.joined(separator: ", "))")
     }
 
-    private static func listening(among members: [NamedAddress]) -> [String] {
+    private static func listening(among members: [Endpoint]) -> [Endpoint] {
         let thread = LoopThread(name: "retire")
         thread.start()
         defer { thread.stop() }
         let answers = members.map { member in
             let answer = BlockingBox<Bool>()
             thread.loop.perform {
-                _ = TCPConnection.connect(to: member.address.host, port: member.address.port, on: thread.loop, timeout: .seconds(5)) {
+                _ = TCPConnection.connect(to: member.host, port: member.port, on: thread.loop, timeout: .seconds(5)) {
                     let connection = try? $0.get()
                     connection?.close()
                     answer.put(connection != nil)
@@ -92,6 +129,6 @@ struct RetireArguments: Tool {
             }
             return answer
         }
-        return zip(members, answers).filter { $1.take() == true }.map(\.0.name)
+        return zip(members, answers).filter { $1.take() == true }.map(\.0)
     }
 }

@@ -55,3 +55,13 @@ def test_the_claim_template_is_what_kubernetes_reports_and_older_releases_upgrad
     [ours], [theirs] = (each["spec"]["volumeClaimTemplates"] for each in (wanted, live))
     assert (ours["apiVersion"], ours["kind"]) == (theirs["apiVersion"], theirs["kind"])
     helm("rollback", name, "1", "--no-hooks")
+
+
+@pytest.mark.parametrize("count", [2, 3, 4])
+def test_only_an_upgrade_that_shrinks_requires_the_member_list(plane, count):
+    def helm(*words):
+        return plane.cluster.run(program("helm"), "--kubeconfig=kubeconfig", *words, env={"HOME": plane.directory}, status=0).stdout
+    name = next(NAMES)
+    helm("install", name, CHART, "--no-hooks")
+    helm("upgrade", name, CHART, "--no-hooks", f"--set=replicaCount={count}")
+    assert helm("get", "hooks", name).count("--require-list") == (count < 3)

@@ -92,6 +92,19 @@ def test_a_value_that_cannot_be_honoured_fails_the_rendering(rig, value, named):
     assert named in rig.run(program("helm"), "template", "db", CHART, "--set", value, status=1).stderr
 
 
+TLS = "auth.client.secureTransport=true,auth.client.existingSecret=a"
+
+
+@pytest.mark.parametrize("kind", ["NodePort", "LoadBalancer"])
+@pytest.mark.parametrize(("settings", "lack"), [
+    ("auth.rbac.create=true", "without TLS"), ("auth.rbac.create=false", "without TLS"), (f"{TLS},auth.rbac.create=false", "to anybody"),
+    (TLS, None), (f"{TLS},auth.rbac.create=false,auth.client.enableAuthentication=true", None),
+    ("auth.rbac.create=false,service.allowInsecure=true", None)])
+def test_a_service_outside_kubernetes_is_protected_or_meant_to_be_open(rig, kind, settings, lack):
+    done = rig.run(program("helm"), "template", "db", CHART, "--set", f"service.type={kind},{settings}", status=int(bool(lack)))
+    assert (lack in done.stderr and "service.allowInsecure=true" in done.stderr) if lack else f"type: {kind}" in done.stdout
+
+
 def test_a_large_number_keeps_its_digits(rig):
     members = render(rig, values={"autoCompactionRetention": 10_000_000})["StatefulSet", "db-swiftwater"]
     assert variables(members)["ETCD_AUTO_COMPACTION_RETENTION"] == "10000000"
@@ -129,7 +142,7 @@ def test_only_an_installation_and_a_recovery_go_ahead_without_a_leader(rig, forc
     lenient = {job["metadata"]["annotations"]["helm.sh/hook"].split(",")[0]:
                {"--only-with-leader", "--only-these-addresses"} <= set(job["spec"]["template"]["spec"]["containers"][0]["args"])
                for (kind, _), job in objects.items() if kind == "Job"}
-    assert lenient == {"post-install": True, "pre-upgrade": bool(forced or choice)}
+    assert lenient == {"post-install": True, "pre-upgrade": bool(forced or choice), "post-upgrade": bool(forced or choice)}
     assert variables(objects["StatefulSet", "db-swiftwater"])["SWIFTWATER_RESET_ROOT_PASSWORD"] == "20270101"
 
 
@@ -150,7 +163,8 @@ def blanked(values):
 
 
 @pytest.mark.parametrize("settings", [
-    "replicaCount=3", "metrics.enabled=true,metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true,service.type=NodePort",
+    "replicaCount=3", "metrics.enabled=true,metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true",
+    "service.type=NodePort,service.allowInsecure=true",
     "auth.client.secureTransport=true,auth.client.certManager.issuerRef.name=ca,archive.url=s3://b/p,networkPolicy.allowExternal=false",
     "auth.client.secureTransport=true,auth.client.existingSecret=a,auth.peer.existingSecret=b,archive.existingClaim=c"])
 def test_a_blank_entry_renders_as_its_empty_default(rig, settings):

@@ -13,9 +13,18 @@
 {{- if $leaving -}}
 {{- /* An installation, a force and a recovery choice may be the repair of a cluster without a leader, so that must not fail them. */ -}}
 {{- $lenient := list "--only-with-leader" "--only-these-addresses" -}}
+{{- $before := list -}}
+{{- /* Pods of a stopped cluster start only now. If the member list shrinks, the upgrade must not succeed without having checked them. */ -}}
+{{- $after := list "--timeout=30s" -}}
+{{- $listed := lookup "v1" "ConfigMap" .Release.Namespace (print (include "swiftwater.fullname" .) "-members") | dig "data" "members" "" -}}
+{{- if gt (len (splitList "," $listed)) (int .Values.replicaCount) }}{{ $after = append $after "--require-list" }}{{ end -}}
+{{- if or .Values.forceNewClusterOn .Values.recoveryChoice -}}
+{{- $before = append $lenient "--timeout=10s" -}}
+{{- $after = $before -}}
+{{- end -}}
 {{- $jobs := list
-  (dict "suffix" "-retire" "when" "pre-upgrade,post-upgrade,pre-rollback,post-rollback"
-    "flags" (or .Values.forceNewClusterOn .Values.recoveryChoice | empty | ternary list (append $lenient "--timeout=10s")))
+  (dict "suffix" "-retire" "when" "pre-upgrade,pre-rollback" "flags" $before)
+  (dict "suffix" "-recheck" "when" "post-upgrade,post-rollback" "flags" $after)
   (dict "suffix" "-shrink" "when" "post-install" "flags" (append $lenient "--timeout=30s")) -}}
 {{- range $jobs }}
 {{- $hook := dict "helm.sh/hook" .when "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}

@@ -1,0 +1,30 @@
+import Base
+import EventLoop
+import GRPC
+import Wire
+
+extension Client {
+    /// The names in the endpoints' own member lists, which need neither a user nor a quorum. It waits up to `timeout` for one list.
+    /// `names` is nil without any, or if a member wants a certificate. `silent`: the endpoints whose last attempt timed out.
+    package func memberNames() async -> (names: [String]?, silent: [Endpoint]) {
+        let deadline = loop.now + options.timeout
+        let patience = min(options.statusTimeout, options.timeout)
+        while true {
+            let results = await withTaskGroup(of: (endpoint: Endpoint, result: UnaryResult).self) { group in
+                for endpoint in endpoints {
+                    group.addTask { (endpoint, await self.attempt(endpoint, Self.etcdMembersPath, Bytes(), timeout: patience)) }
+                }
+                var results: [(endpoint: Endpoint, result: UnaryResult)] = []
+                for await result in group { results.append(result) }
+                return results
+            }
+            let lists = results.filter(\.result.isOK).compactMap {
+                try? read($0.result.message, isWrite: false, codec.decodeEtcdMemberNames)
+            }
+            if !lists.isEmpty { return (lists.flatMap(\.self), []) }
+            if results.contains(where: { $0.result.status.code == .unauthenticated }) { return (nil, []) }
+            guard loop.now < deadline else { return (nil, results.filter { $0.result.status.code == .deadlineExceeded }.map(\.endpoint)) }
+            await pause(options.maxBackoff)
+        }
+    }
+}

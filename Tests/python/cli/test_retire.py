@@ -1,0 +1,32 @@
+"""`retire` succeeds without a quorum only if it leaves nobody listed, or the cluster is stopped."""
+
+import pytest
+
+pytestmark = pytest.mark.suite(seconds=15)
+
+
+@pytest.mark.parametrize("has_users", [False, True])
+def test_the_exit_status_without_a_quorum(cluster, has_users):
+    staying, leaving, third = cluster.members
+    if has_users:
+        cluster.cli("user", "add", "root", input="secret\n")
+        cluster.cli("user", "grant", "root", "root")
+        cluster.cli("auth", "enable")
+    # As the chart's hooks sign in.
+    user = {"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": "secret", "ETCDCTL_ENDPOINTS": staying.endpoint} if has_users else {}
+
+    def retire(name, *flags):
+        done = cluster.swiftwater("--timeout=2s", "retire", *flags, f"{name}={leaving.endpoint}",
+                                  env=user | {"SWIFTWATER_ENDPOINTS": staying.endpoint})
+        return done.returncode == 0
+    leaving.kill()
+    third.kill()
+    assert not retire(leaving.name)
+    assert retire("n9", "--require-list")
+    if has_users:
+        return
+    staying.pause()
+    assert not retire(leaving.name)
+    staying.kill()
+    assert retire(leaving.name)
+    assert not retire(leaving.name, "--require-list")
