@@ -5,23 +5,35 @@ import Wire
 
 extension Random {
     mutating func hello(_ codec: Wire.Codec) -> Sample {
-        let hello = Hello(
+        var hello = Hello(
             cluster: ClusterID(number()), group: number(), from: MemberID(number()), to: MemberID(number()),
             protocolVersions: (0..<below(4)).map { _ in UInt32(truncatingIfNeeded: number()) },
             features: HelloFeatures(strings: (0..<below(4)).map { _ in text() }),
             entryKinds: (0..<below(4)).map { _ in Entry.Kind(rawValue: number()) }, name: text(), address: text(),
             configuration: logged(), version: text(), founders: (0..<below(4)).map { _ in text() },
             featureLevel: FeatureLevel(rawValue: number() | 1), isReceiverRemoved: bool())
+        var archive = ArchiveSettings()
+        archive.url = text()
+        archive.keyID = text()
+        archive.retentionMs = number()
+        archive.intervalMs = number()
+        archive.restores = bool()
+        archive.firstUpload = Index(number())
+        hello.archive = archive
+        let archiveFields: [String: Any] = [
+            "url": archive.url, "key_id": archive.keyID, "retention_ms": json(archive.retentionMs),
+            "interval_ms": json(archive.intervalMs), "restores": archive.restores, "first_upload": json(archive.firstUpload.rawValue),
+        ]
         let fields: [String: Any] = [
             "cluster": json(hello.cluster.rawValue), "group": json(hello.group), "from": json(hello.from.rawValue),
             "to": json(hello.to.rawValue), "protocol_versions": hello.protocolVersions, "features": hello.features.strings,
             "entry_kinds": hello.entryKinds.map { json($0.rawValue) }, "name": hello.name, "address": hello.address,
             "version": hello.version, "founders": hello.founders, "feature_level": json(hello.featureLevel.rawValue),
-            "removed": hello.isReceiverRemoved,
+            "removed": hello.isReceiverRemoved, "archive": archiveFields,
         ]
         return Sample(
             pick(["HelloRequest", "HelloResponse"]), codec.encode(hello), merged(fields, json(hello.configuration))
-        ) { bytes in try decoding(bytes, codec.decodeHello) == hello }
+        ) { [hello] bytes in try decoding(bytes, codec.decodeHello) == hello }
     }
 
     /// A message of the algorithm.

@@ -16,7 +16,7 @@ public struct HealthCheck: Sendable {
         case rival = 70
     }
 
-    private let name: String
+    let name: String
     private let members: [Configuration.Member]
     private let leader: String?
     private let term: Term
@@ -41,12 +41,13 @@ public struct HealthCheck: Sendable {
     public var obstacle: String?
     public var rivals: String?
     public var archive: (problem: String, lagMs: UInt64, intervalMs: UInt64)?
+    /// By name, of the members whose settings are known.
+    public var archiveSettings: [String: ArchiveSettings] = [:]
     /// Findings that belong in the reason of any verdict.
     public var warnings: [String] = []
 
     /// The title of a condition that ends by itself.
     public static let electing = "Electing"
-    private static let archivePatienceMs: UInt64 = 60_000
 
     public init(of name: String, among members: [Configuration.Member], leader: String?, term: Term) {
         self.name = name
@@ -78,8 +79,8 @@ public struct HealthCheck: Sendable {
         return leaderHasCommitted ? withWrites : beforeFirstCommit
     }
 
-    private var isLeader: Bool { leader == name }
-    private var voters: [String] { members.filter(\.isVoter).map(\.name) }
+    var isLeader: Bool { leader == name }
+    var voters: [String] { members.filter(\.isVoter).map(\.name) }
     private var quorum: Int { voters.count / 2 + 1 }
     private var hasEnoughVoters: Bool { voters.count(where: isConnected) >= quorum }
     /// A follower cannot count the leader's other followers. Without a majority, the leader steps down (dissertation 6.2).
@@ -144,7 +145,8 @@ public struct HealthCheck: Sendable {
     // MARK: Up
 
     private var withWrites: ClusterHealth {
-        let facts = ([lead, attendance] + findings).joined(separator: "; ")
+        let archiveProblem = archiveProblem
+        let facts = ([lead, attendance] + findings + [archiveProblem?.fact].compactMap(\.self)).joined(separator: "; ")
         let priority: Priority = isLeader ? .leader : .follower
         if isStoreFull {
             let limit = "Writes that grow the store fail until you delete keys or raise the quota."
@@ -158,6 +160,9 @@ public struct HealthCheck: Sendable {
         if hasLossyLink {
             let advice = ["Writes that need this link are slow or fail.", "Lower the MTU on both hosts, or repair the path between them."]
             return verdict(.degraded, "Lossy link", lead, advice, isLeader ? .leader : .ownProblem)
+        }
+        if let (title, fact, advice) = archiveProblem {
+            return verdict(.degraded, title, "\(lead); \(fact)", [service, advice], isLeader ? .leader : .ownProblem)
         }
         if let (title, fact, advice) = lesserProblem { return verdict(.degraded, title, "\(lead); \(fact)", [service, advice], priority) }
         if let cause = whyNotReady.map({ Advice.split($0).cause }) {
@@ -175,19 +180,11 @@ public struct HealthCheck: Sendable {
     }
 
     private var lesserProblem: (title: String, fact: String, advice: String)? {
-        if !slowMembers.isEmpty {
-            let facts = slowMembers.map { "\($0.name) \($0.slowness.text)" }.listed
-            let quick = voters.count { voter in !slowMembers.contains { $0.name == voter } }
-            let effect = quick >= quorum ? "Writes are slow only if another voter fails." : "Writes wait for a slow voter."
-            return ("Slow member", facts, "\(effect) Check \(slowMembers.map(\.name).listed).")
-        }
-        guard isLeader, let archive else { return nil }
-        let isFailing = !archive.problem.isEmpty
-        let fact = isFailing ? "the archive reports: \(archive.problem)" : "the archive is \(archive.lagMs / 1_000) s behind"
-        if archive.lagMs > (isFailing ? 0 : Self.archivePatienceMs &+ archive.intervalMs) {
-            return ("Archive behind", fact, "A restore would lack the latest writes. Check the archive's storage.")
-        }
-        return isFailing ? ("Archive failing", fact, "Check the archive's storage.") : nil
+        guard !slowMembers.isEmpty else { return nil }
+        let facts = slowMembers.map { "\($0.name) \($0.slowness.text)" }.listed
+        let quick = voters.count { voter in !slowMembers.contains { $0.name == voter } }
+        let effect = quick >= quorum ? "Writes are slow only if another voter fails." : "Writes wait for a slow voter."
+        return ("Slow member", facts, "\(effect) Check \(slowMembers.map(\.name).listed).")
     }
 
     private var margin: String {

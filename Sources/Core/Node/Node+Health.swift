@@ -33,6 +33,8 @@ extension Node {
         check.isMirror = replica.isMirror
         check.hasLossyLink = !lossyLinks.isEmpty
         check.slowMembers = replica.slowMembers.compactMap { id, slowness in view.configuration[id].map { ($0.name, slowness) } }
+        check.archiveSettings[identity.name] = advertisement.archive
+        for (member, settings) in peerArchives { check.archiveSettings[member.name] = settings }
         for member in view.configuration.members {
             check.problems[member.name] = member.id == view.id ? ownProblem(view, at: now) : problem(of: member.id, view, at: now)
         }

@@ -1,16 +1,39 @@
 import Base
-import Consensus
+public import Consensus
 import LogFormat
 import Replica
 
-// A member whose quota changes greets its peers again. Each asks back on its own connection, where it has checked who answers.
+// A member whose quota or archive settings change greets its peers again. Each asks back on its own connection, where it has checked who
+// answers.
 extension Node {
     mutating func resize(to limits: ReplicaLimits, _ parameters: Parameters) {
         replica.resize(to: limits, parameters)
         for peer in peers { greetForQuota(peer.id, at: now) }
     }
 
+    /// Call it before the first step, and between steps. The greetings leave with the next step.
+    public mutating func announce(_ archive: ArchiveSettings) {
+        guard advertisement.archive != archive else { return }
+        advertisement.archive = archive
+        for peer in peers { greetForQuota(peer.id, at: now) }
+    }
+
+    /// Of the connected members that announce theirs.
+    public var peerArchives: [(member: Configuration.Member, settings: ArchiveSettings)] {
+        replica.configuration.members.compactMap { member in
+            guard let peer = peer(member.id), peer.isGreeted, let settings = peer.hello?.archive else { return nil }
+            return (member, settings)
+        }
+    }
+
+    private mutating func noteArchive(announcedIn hello: Hello) {
+        guard hello.cluster == identity.cluster, let archive = hello.archive, let peer = peer(hello.from), peer.isConnected else { return }
+        guard peer.isGreeted else { return update(peer.id) { $0.announcedArchive = archive } }
+        if archive != peer.hello?.archive { greetForQuota(peer.id, at: now) }
+    }
+
     mutating func noteQuota(announcedIn hello: Hello) {
+        noteArchive(announcedIn: hello)
         guard hello.cluster == identity.cluster, let peer = peer(hello.from), peer.isConnected else { return }
         guard peer.isGreeted else { return update(peer.id) { $0.announcedQuota = hello.largerQuota ?? hello.quota } }
         if !hello.isStarting, (hello.quota, hello.largerQuota) != (peer.hello?.quota, peer.hello?.largerQuota) {
@@ -21,8 +44,12 @@ extension Node {
     /// The first answer on a connection may be older than what the peer has announced meanwhile.
     mutating func checkQuota(answeredIn hello: Hello) {
         guard let peer = peer(hello.from) else { return }
-        update(peer.id) { $0.announcedQuota = nil }
-        if peer.exchangesQuota || peer.announcedQuota.map({ $0 != hello.largerQuota ?? hello.quota }) == true {
+        update(peer.id) {
+            $0.announcedQuota = nil
+            $0.announcedArchive = nil
+        }
+        let hasNewerArchive = peer.announcedArchive.map { $0 != hello.archive } == true
+        if peer.exchangesQuota || hasNewerArchive || peer.announcedQuota.map({ $0 != hello.largerQuota ?? hello.quota }) == true {
             greetForQuota(peer.id, at: now)
         }
     }

@@ -15,6 +15,14 @@ public struct ArchiveURL: Sendable, CustomStringConvertible {
     /// Nil for a bucket.
     public var directory: String? { if case .directory(let path) = place { path } else { nil } }
 
+    /// The same for all spellings. It omits the parameters, because members may reach one bucket through different endpoints.
+    public var normalized: String {
+        switch place {
+        case .directory(let path): "file://\(path)"
+        case .bucket(let bucket, let prefix, _): "s3://\(bucket)/\(prefix)"
+        }
+    }
+
     /// Whether the text is meant as a URL, and not as a path.
     public static func isURL(_ text: String) -> Bool {
         let scheme = text.prefix { $0.isLetter || $0.isNumber }

@@ -17,15 +17,24 @@ public final class DiskNeighbor: Sendable {
 }
 
 /// Objects as files under a directory. Only their owner can read them.
-struct FileStore: ObjectStore {
+final class FileStore: ObjectStore {
     let root: String
     let neighbor: DiskNeighbor?
+    private let hasSeenRoot = Atomic(false)
 
     private static let draftPrefix = ".draft-"
     /// A draft that was not written to for so many seconds is abandoned.
     private static let draftLife = 600
 
-    func folders() throws(ArchiveError) -> [String] { try names(in: root) { $0.pointee != UInt8(ascii: ".") } }
+    init(root: String, neighbor: DiskNeighbor?) {
+        self.root = root
+        self.neighbor = neighbor
+    }
+
+    func folders() throws(ArchiveError) -> [String] {
+        try checkRoot()
+        return try names(in: root) { $0.pointee != UInt8(ascii: ".") }
+    }
 
     func list(_ folder: String, after: String, before: String) throws(ArchiveError) -> [(name: String, bytes: Int)] {
         try files(in: folder, after: after, before: before).map { ($0.name, $0.facts.st_size) }
@@ -88,6 +97,13 @@ struct FileStore: ObjectStore {
         try remove(drafts.filter { $0.facts.st_mtim.tv_sec < time(nil) - Self.draftLife }.map { "\(folder)/\($0.name)" })
     }
 
+    /// A root that vanishes has probably been unmounted. Created again, it would be on a disk that no other member sees.
+    private func checkRoot() throws(ArchiveError) {
+        if access(root, F_OK) == 0 { return hasSeenRoot.store(true, ordering: .relaxed) }
+        guard errno == ENOENT, hasSeenRoot.load(ordering: .relaxed) else { return }
+        throw ArchiveError(.unavailable, "\(root) has vanished: mount it again, or create it to begin an empty archive")
+    }
+
     /// The archive leaves a tenth of its file system free, up to 1 GiB, and what a data directory there needs besides.
     private func checkRoom(for count: Int, in file: Int32) throws(ArchiveError) {
         var (system, own, other) = (statvfs(), stat(), stat())
@@ -132,8 +148,10 @@ struct FileStore: ObjectStore {
 
     private func makeDirectory(_ path: String) throws(ArchiveError) {
         guard !path.isEmpty, access(path, F_OK) != 0 else { return }
+        if path == root { try checkRoot() }
         try makeDirectory(Self.parent(of: path))
         guard mkdir(path, 0o700) == 0 || errno == EEXIST else { throw .system("cannot create \(path)") }
+        if path == root { hasSeenRoot.store(true, ordering: .relaxed) }
         try sync(Self.parent(of: path) + "/")
     }
 

@@ -1,6 +1,7 @@
 import Archive
 import ArchiveStores
 public import Base
+import Consensus
 import EventLoop
 import Logging
 import MemberFiles
@@ -37,6 +38,16 @@ public struct ArchiveOptions: Sendable {
 
     /// With the newest valid key.
     package var archive: Archive { current.archive.withLock { $0 } }
+
+    var settings: ArchiveSettings {
+        var settings = ArchiveSettings()
+        settings.url = url.normalized
+        settings.keyID = archive.cipher?.keyID ?? ""
+        settings.retentionMs = limits.retention.milliseconds
+        settings.intervalMs = limits.shipPause.milliseconds
+        settings.restores = restores
+        return settings
+    }
 
     package func watchKey(on loop: Loop, log: Logger) {
         guard let keyFile, let first = archive.cipher as? ArchiveKey else { return }

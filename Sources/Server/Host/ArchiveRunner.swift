@@ -1,6 +1,7 @@
 import Archive
 import ArchiveStores
 import Base
+import Consensus
 import EventLoop
 import Keyspace
 import LogFormat
@@ -88,7 +89,12 @@ final class ArchiveRunner: @unchecked Sendable {
             (archive, archiver) = (newest, Archiver(cluster: engine.node.identity.cluster, limits: options.limits))
         }
         engine.starter.start.instruct(&archiver)
+        var settings = options.settings
+        settings.keyID = archive.cipher?.keyID ?? ""
+        archiver.notePeers(engine.node.peerArchives.map(\.settings), own: settings)
         archiver.advance(engine.node.replica, engine.appliedTimes, at: moment)
+        settings.firstUpload = archiver.firstUpload
+        engine.node.announce(settings)
         engine.node.replica.neededByArchive = archiver.neededEntry
         if !archiver.holdsVersion, let version = version.take() { versions.release(version) }
         for event in exchange(&archiver.events, with: []) { report(event) }

@@ -251,6 +251,7 @@ def test_the_dashboard_shows_the_archive_and_its_failure(archiving):
         expect(page.locator("#health h2")).to_have_text("Archive behind", timeout=30_000)
         page.screenshot(path=archiving.directory / "archive.png")
     archiving.archive.unlink()
+    archiving.archive.mkdir()
     cluster.wait_for_archive()
     assert set(archiving.restore()) == {b"k"}
 

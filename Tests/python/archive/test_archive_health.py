@@ -24,6 +24,7 @@ def test_lost_objects_are_reported_and_replaced(archiving, loss):
     keys.put(b"before", b"v")
     cluster.wait_for_archive()
     (archiving.archive if loss.startswith("all") else archiving.objects("log")[-1]).rename(archiving.directory / "gone")
+    archiving.archive.mkdir(exist_ok=True)
     if loss.endswith("write"):
         keys.put(b"after", b"v")
     eventually(lambda: metric(cluster, "gaps_total"), "the loss is counted")

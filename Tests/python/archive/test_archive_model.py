@@ -55,7 +55,7 @@ class Story:
         self.client = self.cluster.resume()
 
     def change_key(self):
-        self.key = self.dice.choice([key for key in self.all_keys if key != self.key])
+        self.key = self.dice.choice([key for key in self.all_keys if key and key != self.key])
         self.crash()
 
     def outage(self, event=None):

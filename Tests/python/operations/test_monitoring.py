@@ -9,7 +9,6 @@ import os
 import pathlib
 import re
 import resource
-import shutil
 import time
 
 import grpc
@@ -188,11 +187,7 @@ def test_an_archive_that_is_away_and_returns_with_a_hole(world):
     archive, away = world.directory / "archive", world.directory / "away"
     world.until(lambda: len(list(archive.glob("*/log/0*"))) > 2 and len(list(archive.glob("*/base/0*"))) > 0, "entries are archived")
     archive.rename(away)
-    # A member may make it again in between.
-    while not archive.is_file():
-        shutil.rmtree(archive, ignore_errors=True)
-        with contextlib.suppress(OSError):
-            archive.write_text("")
+    archive.write_text("")
     world.fires("ArchiveBehind")
     world.fires("ArchiveFailing")
     for base in away.glob("*/base/0*"):

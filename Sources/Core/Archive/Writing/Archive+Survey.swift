@@ -5,6 +5,8 @@ import Consensus
 struct Bearings: Sendable {
     let cluster: ClusterID
     var owner: String?
+    /// The clusters that this one was restored or rebuilt from.
+    var ancestors: [ClusterID] = []
     let succession: Succession
     let timeline: Timeline?
     let end: ArchivePoint?
@@ -20,6 +22,8 @@ public struct Survey: Sendable {
     let unused: Timeline
     /// Set if the archive no longer holds what the member had seen there.
     let loss: ArchiveError?
+    /// The cluster or an ancestor has an encrypted timeline.
+    let isEncrypted: Bool
 }
 
 /// The log objects that a leader expects at the end of its timeline.
@@ -37,7 +41,8 @@ struct ExpectedTail: Sendable {
 // How members find the archive's end, and notice that somebody else has changed it.
 extension Archive {
     func survey(_ known: Bearings) throws(ArchiveError) -> Survey {
-        let generations = try generations(of: known.cluster)
+        let all = try timelines()
+        let generations = generations(of: known.cluster, among: all)
         let unused = Timeline(cluster: known.cluster, keyID: cipher?.keyID, generation: (generations.last?.generation ?? 0) + 1)
         var found: Catalog?
         for timeline in known.isWriter ? [known.timeline ?? unused] : generations.reversed() {
@@ -55,7 +60,9 @@ extension Archive {
         {
             loss = ArchiveError(.damaged, "\(timeline) had reached \(end), and no longer holds it")
         }
-        return Survey(catalog: catalog, unused: unused, loss: loss)
+        let line = [known.cluster] + known.ancestors
+        let isEncrypted = all.contains { $0.keyID != nil && line.contains($0.cluster) }
+        return Survey(catalog: catalog, unused: unused, loss: loss, isEncrypted: isEncrypted)
     }
 
     /// The end of the known timeline, found without listing old objects again. Nil: only a survey can tell.
@@ -64,7 +71,7 @@ extension Archive {
         if let newer = try objects(.segment, of: timeline, after: end.index).last?.end {
             return known.succession.contradicts(newer) ? nil : newer
         }
-        guard try generations(of: known.cluster).last == timeline else { return nil }
+        guard generations(of: known.cluster, among: try timelines()).last == timeline else { return nil }
         if let base = try objects(.base, of: timeline, after: end.index.previous).last { return base.end }
         return try objects(.segment, of: timeline, after: end.index.previous).last?.end
     }
@@ -83,8 +90,8 @@ extension Archive {
         }
     }
 
-    private func generations(of cluster: ClusterID) throws(ArchiveError) -> [Timeline] {
-        try timelines().filter { ($0.cluster, $0.keyID) == (cluster, cipher?.keyID) }
+    private func generations(of cluster: ClusterID, among timelines: [Timeline]) -> [Timeline] {
+        timelines.filter { ($0.cluster, $0.keyID) == (cluster, cipher?.keyID) }
     }
 }
 

@@ -16,11 +16,12 @@ extension Archiver {
     mutating func beginSurvey(_ replica: borrowing Replica, leading: Term?, at moment: Moment) {
         let isWriter = leading != nil && claim?.term == leading
         let known = Bearings(
-            cluster: cluster, owner: label.owner, succession: replica.succession, timeline: timeline, end: end, isWriter: isWriter)
-        begin(.survey(leading), leading == nil ? .follow(known) : .survey(known), at: moment)
+            cluster: cluster, owner: label.owner, ancestors: label.lineage.ancestors.map(\.cluster), succession: replica.succession,
+            timeline: timeline, end: end, isWriter: isWriter)
+        begin(.survey(leading, uploaded: leadersUpload), leading == nil ? .follow(known) : .survey(known), at: moment)
     }
 
-    mutating func note(_ survey: Survey, leading: Term?, at moment: Moment) {
+    mutating func note(_ survey: Survey, leading: Term?, expecting uploaded: Index, at moment: Moment) {
         let catalog = survey.catalog
         if let loss = survey.loss {
             events.append(.lost(loss))
@@ -28,8 +29,9 @@ extension Archiver {
         }
         guard let term = leading else {
             timeline = catalog.timeline
-            return follow(to: catalog.end, at: moment)
+            return follow(to: catalog.end, expecting: uploaded, at: moment)
         }
+        if let refusal = refusalWithoutKey(survey) { return fail(refusal, at: moment) }
         var comparison = Comparison(term: term, survey: survey, tips: catalog.tips.suffix(limits.comparedTips))
         if duty == term, (catalog.timeline, catalog.end) == (timeline, end) {
             // It ends where this member left it.
@@ -42,8 +44,22 @@ extension Archiver {
         orders.append(.ask(.log, .read(.single(.ping), .linearizable)))
     }
 
-    mutating func follow(to found: ArchivePoint?, at moment: Moment) {
+    /// While a rolling restart adds a key, a leader without it continues its plain timeline until an encrypted one exists.
+    private func refusalWithoutKey(_ survey: Survey) -> ArchiveError? {
+        guard survey.unused.keyID == nil else { return nil }
+        let wouldBeginPlain = isKeyExpected && survey.catalog.end == nil
+        guard survey.isEncrypted || wouldBeginPlain else { return nil }
+        let cause = survey.isEncrypted ? "this cluster's archive is encrypted" : "other members encrypt the archive"
+        let remedy = "Give it the key. To stop encrypting, give every member a new --archive and no key"
+        return ArchiveError(.denied, "\(cause), and the leader has no --archive-key-file, so it uploads nothing. \(remedy)")
+    }
+
+    mutating func follow(to found: ArchivePoint?, expecting uploaded: Index, at moment: Moment) {
         (end, bases.problem, bases.pruneProblem) = (found, nil, nil)
+        guard found?.index ?? 0 >= uploaded else {
+            let cause = "the leader's uploads are not in this member's archive: its URL must be the same storage on all members"
+            return fail(ArchiveError(.notHeld, cause), at: moment)
+        }
         if ledTerm == nil { due = moment.now + limits.lookPause }
         succeed()
     }

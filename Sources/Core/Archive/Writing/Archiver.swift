@@ -1,5 +1,5 @@
 @_spi(Sabotage) public import Base
-import Consensus
+public import Consensus
 import Keyspace
 public import Replica
 
@@ -40,8 +40,8 @@ public struct Archiver: Sendable {
     /// What the log lane waits for.
     enum Step {
         case idle
-        /// The term in which this member led when it began.
-        case survey(Term?)
+        /// The term in which this member led when it began, and the entry that another leader had uploaded by then.
+        case survey(Term?, uploaded: Index)
         case confirmation(Comparison)
         case comparison(Comparison)
         case claim(TimelineLabel)
@@ -71,6 +71,12 @@ public struct Archiver: Sendable {
     public internal(set) var timeline: Timeline?
     /// The archive's end, as far as this member knows.
     public internal(set) var end: ArchivePoint?
+    /// The end of this leader's first upload in its term, or 0. No earlier leader can have stored that entry.
+    public private(set) var firstUpload: Index = 0
+
+    /// See `notePeers`.
+    private(set) var isKeyExpected = false
+    private(set) var leadersUpload: Index = 0
 
     let limits: ArchiveLimits
     let cluster: ClusterID
@@ -133,11 +139,21 @@ public struct Archiver: Sendable {
 
     private func isBehind(_ replica: borrowing Replica) -> Bool { end?.index ?? 0 < replica.appliedIndex }
 
+    /// Takes what this member and its peers announce. The host calls it before `advance`.
+    public mutating func notePeers(_ peers: [ArchiveSettings], own: ArchiveSettings) {
+        isKeyExpected = peers.contains { !$0.keyID.isEmpty }
+        let upload = peers.filter { $0.url == own.url && $0.keyID == own.keyID }.map(\.firstUpload).max() ?? 0
+        if upload > leadersUpload, ledTerm == nil { due = .zero }
+        leadersUpload = upload
+    }
+
     /// Call it ten times a second, and after each `answer` and `finish`.
     public mutating func advance(_ replica: borrowing Replica, _ times: borrowing AppliedTimes, at moment: Moment) {
         let leading = replica.role == .leader && mayWrite ? replica.term : nil
         if leading != ledTerm, leading != nil { due = .zero }
+        if leading != ledTerm { firstUpload = 0 }
         ledTerm = leading
+        if firstUpload == 0, let end, end.term == leading { firstUpload = end.index }
         if leading != nil { ledThrough = replica.appliedIndex }
         if duty != leading, !isFinishing { duty = nil }
         if moment.now >= jobDeadline {
@@ -205,8 +221,8 @@ public struct Archiver: Sendable {
         case (_, .disturbed):
             (duty, due, disturbances) = (nil, moment.now + limits.firstBackoff, disturbances + 1)
             if disturbances > 3 { fail(ArchiveError(.unavailable, "the archive does not keep what this member stores"), at: moment) }
-        case (.survey(let term), .surveyed(let survey)): note(survey, leading: term, at: moment)
-        case (.survey, .followed(let point)): follow(to: point, at: moment)
+        case (.survey(let term, let uploaded), .surveyed(let survey)): note(survey, leading: term, expecting: uploaded, at: moment)
+        case (.survey(_, let uploaded), .followed(let point)): follow(to: point, expecting: uploaded, at: moment)
         case (.comparison(let comparison), .compared(let differs)):
             if differs { take(comparison, isFork: true, at: moment) } else { compareNext(comparison, at: moment) }
         case (.claim(let label), .claimed): (isClaimed, storedLabel) = (true, label)
@@ -278,7 +294,7 @@ public struct Archiver: Sendable {
     }
 
     /// A failed upload may have arrived, and the archive may have been emptied: the next attempt begins with a survey.
-    private mutating func fail(_ error: ArchiveError, at moment: Moment) {
+    mutating func fail(_ error: ArchiveError, at moment: Moment) {
         failures += 1
         (duty, logProblem, due) = (nil, error, moment.now + limits.backoff(afterFailures: failures))
         events.append(.failed(error))

@@ -33,6 +33,8 @@ public struct Hello: Equatable, Sendable, PeerLocation {
     /// A committed change, up to `configuration`, has taken the receiver out of the cluster.
     public var isReceiverRemoved: Bool
     public var succession: Succession
+    /// Nil while the member starts, and before 0.6.0.
+    public var archive: ArchiveSettings?
 
     public init(
         cluster: ClusterID, group: UInt64 = 0, from: MemberID, to: MemberID,

@@ -25,7 +25,19 @@ extension Wire.Codec {
         message.pointee.succession = build(hello.succession)
         (message.pointee.n_peer_urls, message.pointee.peer_urls) = build(urls: hello.peerURLs)
         (message.pointee.n_client_urls, message.pointee.client_urls) = build(urls: hello.clientURLs)
+        message.pointee.archive = hello.archive.map(build(settings:))
         return pack(message)
+    }
+
+    private func build(settings: ArchiveSettings) -> UnsafeMutablePointer<Swiftwater__V1__ArchiveSettings> {
+        let message = arena.make(swiftwater__v1__archive_settings__init)
+        message.pointee.url = arena.copy(settings.url)
+        message.pointee.key_id = arena.copy(settings.keyID)
+        message.pointee.retention_ms = settings.retentionMs
+        message.pointee.interval_ms = settings.intervalMs
+        message.pointee.restores = settings.restores ? 1 : 0
+        message.pointee.first_upload = settings.firstUpload.rawValue
+        return message
     }
 
     func build(_ succession: Succession) -> ProtobufCBinaryData {
@@ -55,7 +67,23 @@ extension Wire.Codec {
                 isReceiverRemoved: message.removed != 0, succession: try message.succession.succession)
             hello.peerURLs = try Wire.urls(message.peer_urls, message.n_peer_urls)
             hello.clientURLs = try Wire.urls(message.client_urls, message.n_client_urls)
+            hello.archive = try message.archive?.pointee.decoded
             return hello
+        }
+    }
+}
+
+extension Swiftwater__V1__ArchiveSettings {
+    fileprivate var decoded: ArchiveSettings {
+        get throws(Wire.DecodeFailure) {
+            var settings = ArchiveSettings()
+            settings.url = try url.text("archive.url", most: .max)
+            settings.keyID = try key_id.text("archive.key_id")
+            settings.retentionMs = retention_ms
+            settings.intervalMs = interval_ms
+            settings.restores = restores != 0
+            settings.firstUpload = Index(first_upload)
+            return settings
         }
     }
 }

@@ -40,6 +40,7 @@ public final class Cluster {
         (id, memberID) = (engine.node.identity.cluster, engine.node.identity.member)
         listedID = engine.node.replica.configuration[memberID]?.listedID ?? memberID
         (term, isRemoved) = (engine.node.replica.term, engine.node.replica.isRemoved)
+        engine.node.announce(options.archive?.settings ?? ArchiveSettings())
     }
 
     /// After each turn.

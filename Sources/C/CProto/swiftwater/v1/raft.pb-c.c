@@ -142,6 +142,51 @@ void   swiftwater__v1__hello_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__hello_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__archive_settings__init
+                     (Swiftwater__V1__ArchiveSettings         *message)
+{
+  static const Swiftwater__V1__ArchiveSettings init_value = SWIFTWATER__V1__ARCHIVE_SETTINGS__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__archive_settings__get_packed_size
+                     (const Swiftwater__V1__ArchiveSettings *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__archive_settings__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__archive_settings__pack
+                     (const Swiftwater__V1__ArchiveSettings *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__archive_settings__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__archive_settings__pack_to_buffer
+                     (const Swiftwater__V1__ArchiveSettings *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__archive_settings__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ArchiveSettings *
+       swiftwater__v1__archive_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ArchiveSettings *)
+     protobuf_c_message_unpack (&swiftwater__v1__archive_settings__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__archive_settings__free_unpacked
+                     (Swiftwater__V1__ArchiveSettings *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__archive_settings__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__request_vote_request__init
                      (Swiftwater__V1__RequestVoteRequest         *message)
 {
@@ -1364,7 +1409,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__entry__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descriptors[17] =
+static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descriptors[18] =
 {
   {
     "cluster",
@@ -1570,9 +1615,22 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "archive",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__HelloRequest, archive),
+    &swiftwater__v1__archive_settings__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__hello_request__field_indices_by_name[] = {
   8,   /* field[8] = address */
+  17,   /* field[17] = archive */
   16,   /* field[16] = client_urls */
   0,   /* field[0] = cluster */
   9,   /* field[9] = configuration */
@@ -1595,7 +1653,7 @@ static const ProtobufCIntRange swiftwater__v1__hello_request__number_ranges[3 + 
   { 1, 0 },
   { 6, 4 },
   { 16, 13 },
-  { 0, 17 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor =
 {
@@ -1605,14 +1663,14 @@ const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor =
   "Swiftwater__V1__HelloRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__HelloRequest),
-  17,
+  18,
   swiftwater__v1__hello_request__field_descriptors,
   swiftwater__v1__hello_request__field_indices_by_name,
   3,  swiftwater__v1__hello_request__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__hello_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_descriptors[17] =
+static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_descriptors[18] =
 {
   {
     "cluster",
@@ -1818,9 +1876,22 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "archive",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__HelloResponse, archive),
+    &swiftwater__v1__archive_settings__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__hello_response__field_indices_by_name[] = {
   8,   /* field[8] = address */
+  17,   /* field[17] = archive */
   16,   /* field[16] = client_urls */
   0,   /* field[0] = cluster */
   9,   /* field[9] = configuration */
@@ -1843,7 +1914,7 @@ static const ProtobufCIntRange swiftwater__v1__hello_response__number_ranges[3 +
   { 1, 0 },
   { 6, 4 },
   { 16, 13 },
-  { 0, 17 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor =
 {
@@ -1853,11 +1924,114 @@ const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor =
   "Swiftwater__V1__HelloResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__HelloResponse),
-  17,
+  18,
   swiftwater__v1__hello_response__field_descriptors,
   swiftwater__v1__hello_response__field_indices_by_name,
   3,  swiftwater__v1__hello_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__hello_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__archive_settings__field_descriptors[6] =
+{
+  {
+    "url",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveSettings, url),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveSettings, key_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retention_ms",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveSettings, retention_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "interval_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveSettings, interval_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "restores",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveSettings, restores),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_upload",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveSettings, first_upload),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__archive_settings__field_indices_by_name[] = {
+  5,   /* field[5] = first_upload */
+  3,   /* field[3] = interval_ms */
+  1,   /* field[1] = key_id */
+  4,   /* field[4] = restores */
+  2,   /* field[2] = retention_ms */
+  0,   /* field[0] = url */
+};
+static const ProtobufCIntRange swiftwater__v1__archive_settings__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__archive_settings__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ArchiveSettings",
+  "ArchiveSettings",
+  "Swiftwater__V1__ArchiveSettings",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ArchiveSettings),
+  6,
+  swiftwater__v1__archive_settings__field_descriptors,
+  swiftwater__v1__archive_settings__field_indices_by_name,
+  1,  swiftwater__v1__archive_settings__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__archive_settings__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__request_vote_request__field_descriptors[9] =

@@ -19,6 +19,7 @@ PROTOBUF_C__BEGIN_DECLS
 typedef struct Swiftwater__V1__Entry Swiftwater__V1__Entry;
 typedef struct Swiftwater__V1__HelloRequest Swiftwater__V1__HelloRequest;
 typedef struct Swiftwater__V1__HelloResponse Swiftwater__V1__HelloResponse;
+typedef struct Swiftwater__V1__ArchiveSettings Swiftwater__V1__ArchiveSettings;
 typedef struct Swiftwater__V1__RequestVoteRequest Swiftwater__V1__RequestVoteRequest;
 typedef struct Swiftwater__V1__RequestVoteResponse Swiftwater__V1__RequestVoteResponse;
 typedef struct Swiftwater__V1__AppendEntriesRequest Swiftwater__V1__AppendEntriesRequest;
@@ -190,10 +191,14 @@ struct  Swiftwater__V1__HelloRequest
   ProtobufCBinaryData *peer_urls;
   size_t n_client_urls;
   ProtobufCBinaryData *client_urls;
+  /*
+   * Absent while the sender starts, and before 0.6.0.
+   */
+  Swiftwater__V1__ArchiveSettings *archive;
 };
 #define SWIFTWATER__V1__HELLO_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__hello_request__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL }
+    , 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL }
 
 
 /*
@@ -225,10 +230,38 @@ struct  Swiftwater__V1__HelloResponse
   ProtobufCBinaryData *peer_urls;
   size_t n_client_urls;
   ProtobufCBinaryData *client_urls;
+  Swiftwater__V1__ArchiveSettings *archive;
 };
 #define SWIFTWATER__V1__HELLO_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__hello_response__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL }
+    , 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL }
+
+
+/*
+ * How a member archives while it leads. A member greets its peers again when a field changes.
+ */
+struct  Swiftwater__V1__ArchiveSettings
+{
+  ProtobufCMessage base;
+  /*
+   * Normalized, and without parameters. Empty without --archive.
+   */
+  ProtobufCBinaryData url;
+  /*
+   * Empty without a key.
+   */
+  ProtobufCBinaryData key_id;
+  uint64_t retention_ms;
+  uint64_t interval_ms;
+  protobuf_c_boolean restores;
+  /*
+   * The end of a leader's first upload in its term, or 0. A follower that does not find it has other storage under the same URL.
+   */
+  uint64_t first_upload;
+};
+#define SWIFTWATER__V1__ARCHIVE_SETTINGS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__archive_settings__descriptor) \
+    , {0,NULL}, {0,NULL}, 0, 0, 0, 0 }
 
 
 struct  Swiftwater__V1__RequestVoteRequest
@@ -999,6 +1032,25 @@ Swiftwater__V1__HelloResponse *
 void   swiftwater__v1__hello_response__free_unpacked
                      (Swiftwater__V1__HelloResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ArchiveSettings methods */
+void   swiftwater__v1__archive_settings__init
+                     (Swiftwater__V1__ArchiveSettings         *message);
+size_t swiftwater__v1__archive_settings__get_packed_size
+                     (const Swiftwater__V1__ArchiveSettings   *message);
+size_t swiftwater__v1__archive_settings__pack
+                     (const Swiftwater__V1__ArchiveSettings   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__archive_settings__pack_to_buffer
+                     (const Swiftwater__V1__ArchiveSettings   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ArchiveSettings *
+       swiftwater__v1__archive_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__archive_settings__free_unpacked
+                     (Swiftwater__V1__ArchiveSettings *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__RequestVoteRequest methods */
 void   swiftwater__v1__request_vote_request__init
                      (Swiftwater__V1__RequestVoteRequest         *message);
@@ -1466,6 +1518,9 @@ typedef void (*Swiftwater__V1__HelloRequest_Closure)
 typedef void (*Swiftwater__V1__HelloResponse_Closure)
                  (const Swiftwater__V1__HelloResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__ArchiveSettings_Closure)
+                 (const Swiftwater__V1__ArchiveSettings *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__RequestVoteRequest_Closure)
                  (const Swiftwater__V1__RequestVoteRequest *message,
                   void *closure_data);
@@ -1548,6 +1603,7 @@ extern const ProtobufCEnumDescriptor    swiftwater__v1__install_status__descript
 extern const ProtobufCMessageDescriptor swiftwater__v1__entry__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__archive_settings__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__request_vote_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__request_vote_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descriptor;
