@@ -23,6 +23,7 @@ extension Node {
 
     private func change(admitting hello: Hello) -> MemberChange? {
         guard isAutomatic, replica.role == .leader, !replica.isChangingMembers, isApplicant(hello) else { return nil }
+        guard !needsAdministrator(toAdmit: hello.name) else { return nil }
         let configuration = replica.configuration
         let canListURLs = replica.featureLevel >= .reservations
         var member = canListURLs ? hello.sender : Configuration.Member(id: hello.from, name: hello.name, address: hello.address)
@@ -38,7 +39,13 @@ extension Node {
         return (try? configuration.after(change)).flatMap { $0.encode().count <= Configuration.maxBytes ? change : nil }
     }
 
-    private func isApplicant(_ hello: Hello) -> Bool {
+    /// The certificate of a deleted user looks like a new member's, so only the names that the operator has chosen are admitted.
+    private func needsAdministrator(toAdmit name: String) -> Bool {
+        let isExpected = replica.configuration[name: name] != nil || relocation.listed.contains { $0.name == name }
+        return sharesPortWithClients && !isExpected && (replica.isAuthOn || replica.mayTurnAuthOn)
+    }
+
+    func isApplicant(_ hello: Hello) -> Bool {
         hello.features.auto != nil && (hello.cluster == 0 || hello.cluster == identity.cluster) && !advertisement.contradicts(hello)
             && hello.from != 0 && replica.configuration[hello.from] == nil && Configuration.isName(hello.name)
             && HostPort(hello.address)?.isUnspecified == false && hello.protocolVersions.contains(Hello.protocolVersion)

@@ -58,7 +58,9 @@ extension Node {
                 + "--listen \(newcomer.address) --join \(address)"
             refuse(newcomer, Failure(.failedPrecondition, reason), into: &effects)
         case .success(let hello):
-            if let objection = objection(to: hello, as: newcomer.name) {
+            // Under `--bootstrap auto`, an empty member belongs to no cluster until it is admitted.
+            let isWaiting = isApplicant(hello) && hello.name == newcomer.name
+            if !isWaiting, let objection = objection(to: hello, as: newcomer.name) {
                 return refuse(newcomer, Failure(.failedPrecondition, "the member at \(newcomer.address) \(objection)"), into: &effects)
             }
             turn.requests.append(

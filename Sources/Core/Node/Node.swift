@@ -55,6 +55,8 @@ public struct Node: ~Copyable {
     var claim: Claim?
     /// It runs with `--bootstrap auto`.
     var isAutomatic = false
+    /// Clients reach its peer port, so a host that passes that port's checks need not be meant as a member.
+    public var sharesPortWithClients = false
     /// Set before the first step.
     public var advertisement = Advertisement()
     /// When a leader next compares the configuration with what the members announce.

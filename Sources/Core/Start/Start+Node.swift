@@ -21,6 +21,7 @@ extension Start {
             replica, on: writeAheadLog, identity: log.identity, address: address, httpAddress: httpAddress(address),
             version: settings.version, limits: limits, join: join, isLearner: destination?.role?.isLearner ?? settings.isLearner, now: now)
         node.advertisement = place.advertisement
+        node.sharesPortWithClients = !settings.hasPeerListener
         node.announcements = features
         node.announcements.role = directory.destination?.role
         if RestoredCluster.isRestored(log.lastIndex) { node.announcements.isRestored = true }

@@ -32,8 +32,6 @@ public struct StartSettings: Sendable {
     public var force: Force?
     public var choice = RecoveryChoice()
     public var hasPeerListener = false
-    /// A member that joins proves who it is with its certificate, so a cluster with users admits it without an administrator.
-    public var joinsByCertificate = false
     /// `--convert-etcd-data`. As in etcd, a new member's directory may then hold other files.
     public var isInPlaceOfEtcd = false
     /// The archive's URL.

@@ -54,7 +54,6 @@ extension MemberOptions {
         (settings.name, settings.mode, settings.founders) = (name, membership.start, founders)
         (settings.join, settings.isLearner, settings.force) = (join, isLearner, recovery.force)
         settings.choice = recovery.choice
-        settings.joinsByCertificate = credentials != nil && !listeners.hasPeerListener
         (settings.hasPeerListener, settings.isInPlaceOfEtcd) = (listeners.hasPeerListener, recovery.convertsEtcdData)
         (settings.archive, settings.restoresArchive) = (archive?.url.description, archive?.restores ?? false)
         (settings.directory, settings.version) = (dataDirectory, softwareVersion)

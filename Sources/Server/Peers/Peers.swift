@@ -169,8 +169,9 @@ final class Peers {
         ) { [self] result in
             var response = result.decoded { (span) throws(Wire.DecodeFailure) in try codec.decodeChangeResponse(span) }
             // The answer says "sign in", which a member cannot do.
-            if result.status.code == .unauthenticated, options.credentials == nil || options.listeners.hasPeerListener {
-                let advice = "the cluster has users, so an administrator must run: swiftwater add-server \(change.name) \(change.address)"
+            if result.status.code == .unauthenticated {
+                let arguments = "\(change.isLearner ? "--learner " : "")\(change.name) \(change.address)"
+                let advice = "the cluster has users, so an administrator must run: swiftwater add-server \(arguments)"
                 response = .failure(CallFailure(advice, isUndone: true))
             }
             engine.input.heard.append(.enrolled(response.map { Enrolment.Reply($0) }))

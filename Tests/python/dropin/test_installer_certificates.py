@@ -159,6 +159,9 @@ def test_a_member_can_join_but_a_user_cannot(etcd, ca, is_shared):
     # An existing member stays one when a user gets its name.
     first.ctl("user", "add", "n1", "--no-password")
     app, second = (start(name, "--join", first.client_url if is_shared else first.peer_url) for name in ("app", "n2"))
+    if is_shared:
+        eventually(lambda: f"swiftwater add-server n2 {second.endpoint}" in second.log(), "n2 waits for an administrator")
+        etcd.swiftwater("--endpoints", first.endpoint, *root.for_swiftwater, "--timeout=60s", "add-server", "n2", second.endpoint, status=0)
     assert "42" in second.wait_until_ready().ctl("get", "secret")
     eventually(lambda: ("names a user" if is_shared else "permission") in app.log(), "the user learns why it cannot join")
     if is_shared:

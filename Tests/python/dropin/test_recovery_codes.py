@@ -22,6 +22,10 @@ def offered(kind, read):
     return eventually(lambda: re.search(rf"\b{kind}-[0-9a-f]{{12,}}", read()), f"a {kind} code is offered", pause=0.2)[0]
 
 
+def offered_admission(member, read):
+    return eventually(lambda: re.search(f"'swiftwater (add-server {member.name} .*?)'", read()), "add-server is offered", pause=0.2)[1]
+
+
 def readyz(member):
     return lambda: http_get(f"{member.client_url}/readyz")[1]
 
@@ -68,7 +72,11 @@ def test_native_flags_with_users_and_tls():
         lost.start()
         code = offered("follow", ask(lost))
         assert "this member is held" in ask(lost)() and cluster.try_cli("status").stdout.count(code) == 1
+        commands = {member: offered_admission(member, ask(member)) for member in (behind, lost)}
         restart([behind, lost], code)
+        for member, command in commands.items():
+            logs(member, "an administrator must run")
+            cluster.cli("--timeout", "60s", *command.split(), at=[damaged])
         for _ in range(2):
             cluster.wait_until_ready()
             assert [cluster.cli("keys", at=[member]).split() for member in members] == [["new", "saved"]] * 3

@@ -116,7 +116,7 @@ struct ClusterCheck: Sendable {
         features.record = record
         features.isWaking = !activity.isAwake
         features.copy = own.copy
-        features.needsAdministrator = own.hasUsers && !isAutomatic && !settings.joinsByCertificate
+        features.needsAdministrator = own.hasUsers && !(isAutomatic && settings.hasPeerListener)
         features.sources = settings.archive == nil ? .directory : .archive
     }
 

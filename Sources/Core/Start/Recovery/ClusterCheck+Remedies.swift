@@ -129,7 +129,7 @@ extension ClusterCheck {
         let losesWrites = witness.record?.lineage.forkMs(from: cluster).map(hasOutlived) ?? true
         // The code for the parent serves all ancestors: see `isLeftBehind`.
         let replaced = losesWrites || own.isLed ? cluster : witness.record?.lineage.ancestors.first?.cluster ?? cluster
-        var follow = Remedy.Follow(witness.hello, replacing: replaced, fork: fork, by: [own.hello] + others, isAutomatic: isAutomatic)
+        var follow = Remedy.Follow(witness.hello, replacing: replaced, fork: fork, by: [own.hello] + others, settings)
         follow.losesWrites = losesWrites
         return follow
     }
@@ -139,12 +139,12 @@ extension ClusterCheck {
         let rivals = rivalsOfOwner.filter { !isBystander($0) }
         guard let rival = ledRival ?? rivals.first else {
             guard awaitsFollowers, let parent = record.lineage.ancestors.first?.cluster else { return [] }
-            return [.follow(Remedy.Follow(hello(to: 0), replacing: parent, by: [], isAutomatic: isAutomatic))]
+            return [.follow(Remedy.Follow(hello(to: 0), replacing: parent, by: [], settings))]
         }
         let members = rivals.filter { $0.cluster == rival.cluster }.map(\.hello)
         let isLeftBehind = !rival.isLed && record.lineage.forkMs(from: rival.cluster).map { $0 > rival.record?.activeMs ?? 0 } == true
         let replaced = isLeftBehind ? record.lineage.ancestors[0].cluster : rival.cluster
-        var invitation = Remedy.Follow(hello(to: 0), replacing: replaced, by: members, isAutomatic: isAutomatic)
+        var invitation = Remedy.Follow(hello(to: 0), replacing: replaced, by: members, settings)
         invitation.losesWrites = !isLeftBehind
         return [.follow(invitation)] + (rival.isLed ? [.follow(joining(rival))] : [])
     }

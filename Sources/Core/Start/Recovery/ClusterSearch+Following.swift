@@ -48,6 +48,6 @@ extension ClusterSearch {
             $0.isLed && $0.record?.lineage.ancestors.isEmpty == false && $0.configuration[name: own.name] == nil
         }
         guard settings.mode != .auto, let recovered, let parent = recovered.record?.lineage.ancestors.first?.cluster else { return (0, []) }
-        return (recovered.cluster, [.follow(Remedy.Follow(recovered.hello, replacing: parent, by: [hello(to: 0)], isAutomatic: false))])
+        return (recovered.cluster, [.follow(Remedy.Follow(recovered.hello, replacing: parent, by: [hello(to: 0)], settings))])
     }
 }

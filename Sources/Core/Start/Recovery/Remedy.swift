@@ -1,6 +1,7 @@
 public import Archive
 public import Base
 public import Consensus
+import Node
 
 /// What an operator can do for a member that does not serve. A member offers several in order, the harmless one first. The manual's
 /// steps are their words, and the simulator's operator carries out nothing else.
@@ -71,17 +72,21 @@ extension Remedy.Rebuild {
 }
 
 extension Remedy.Follow {
-    /// `host` is a member of the right cluster. Under `--bootstrap auto`, its leader replaces a silent namesake by itself.
-    init(_ host: Hello, replacing replaced: ClusterID, fork: Index? = nil, by followers: [Hello], isAutomatic: Bool) {
+    /// `host` is a member of the right cluster. Under `--bootstrap auto`, its leader replaces a silent namesake by itself,
+    /// and admits the listed members.
+    init(_ host: Hello, replacing replaced: ClusterID, fork: Index? = nil, by followers: [Hello], _ settings: StartSettings) {
+        let isAutomatic = settings.mode == .auto
         let sorted = followers.sorted { $0.name < $1.name }
         let followers = sorted.indices.filter { $0 == 0 || sorted[$0 - 1].name != sorted[$0].name }.map { sorted[$0] }
         self.init(code: FollowCode(host.cluster, replacing: replaced, fork: fork), members: followers.map(\.name))
         if !isAutomatic { namesakes = members.filter { host.configuration?.configuration[name: $0] != nil } }
         guard host.features.needsAdministrator else { return }
-        admissions = followers.map { follower in
+        let known = host.configuration?.configuration.members.map(\.name) ?? []
+        let expected = isAutomatic ? settings.founders.map(\.name) + known : []
+        admissions = followers.filter { !expected.contains($0.name) }.map { follower in
             let isLearner = follower.configuration?.configuration[follower.from]?.standing == .learner
             return "\(isLearner ? "--learner " : "")\(follower.name) \(follower.address)"
         }
-        if followers.isEmpty { admissions = ["NAME PEER-ADDRESS"] }
+        if followers.isEmpty, !isAutomatic { admissions = ["NAME PEER-ADDRESS"] }
     }
 }

@@ -125,7 +125,13 @@ extension ClusterSearch {
     private func obstacle(toJoining hello: Hello) -> String {
         let members = hello.configuration?.configuration.members ?? []
         guard let bound = members.first(where: { $0.name == own.name }) ?? members.first(where: own.sharesAddress) else {
-            return "waiting for the leader to connect to \(own.endpoint), and add this member"
+            let waiting = "waiting for the leader to connect to \(own.endpoint), and add this member"
+            guard hello.features.needsAdministrator else { return waiting }
+            let learner = destination?.role?.isLearner == true ? "--learner " : ""
+            return """
+                \(waiting). The cluster has users, so unless the leader's list of members has '\(own.name)', an administrator must run: \
+                swiftwater add-server \(learner)\(own.name) \(own.address)
+                """
         }
         guard bound.name == own.name, bound.sharesAddress(with: own) else {
             return "the cluster has '\(bound.name)' at \(bound.endpoint), but this is '\(own.name)' at \(own.endpoint): remove that member"

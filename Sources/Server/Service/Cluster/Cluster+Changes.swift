@@ -33,9 +33,6 @@ extension Cluster {
         }
         if peerAddress == nil, let refusal = call.store.options.refusal(ofDroppingSchemeOf: request.address) { return call.fail(refusal) }
         call.visit?.note("add member \(request.name) at \(address)")
-        if let own = call.visit?.memberName, own != request.name, configuration[name: own] == nil {
-            return call.fail(Status(.permissionDenied, "\(own) is not a member yet and may only add itself"))
-        }
         if let refusal = MemberCalls(store: call.store).refusal(ofNewMember: request.name) { return call.fail(refusal) }
         // The gate judged the call's headers, which may have come long before its message.
         if let refusal = call.store.gate.refusal(of: .administer, to: call) { return call.fail(refusal.failure) }
