@@ -73,6 +73,17 @@ struct QuotaTests {
         for body in newer { #expect(cluster.result(body, at: 1)?.outcome != nil) }
     }
 
+    @Test("A cluster can be raised to a level below the newest, beside a member that has no more")
+    func raisingPartly() {
+        let cluster = VirtualCluster(3)
+        for number in 1...3 { cluster.restart(number) { $0.featureLevel = .lastAutomatic } }
+        for number in 1...3 { cluster.restart(number) { $0.featureLevel = number == 3 ? .reservations : .newest } }
+        cluster.run(for: .seconds(3))
+        #expect(cluster.result(.raiseLevel(to: .rootResets), at: 1)?.failure?.message.contains("n3 runs an older version") == true)
+        for level in [FeatureLevel.reservations, .quotas] { #expect(cluster.result(.raiseLevel(to: level), at: 1)?.outcome != nil) }
+        #expect(cluster.all { $0.replica.featureLevel } == [.reservations])
+    }
+
     @Test("An upgraded cluster keeps its quota until it is finalized")
     func largerQuota() {
         let cluster = VirtualCluster(3)

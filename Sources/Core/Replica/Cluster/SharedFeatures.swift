@@ -64,17 +64,19 @@ struct SharedFeatures: ~Copyable {
         if level >= .quotas, let settings = wantedSettings(at: level, core) { propose(settings, &core) }
     }
 
-    /// The answer to `finalizeUpgrade` when no entry is to be proposed. Followers ask this too, since their leader may be the older one.
+    /// The answer to `raiseLevel` when no entry is to be proposed. Followers ask this too, since their leader may be the older one.
     func answerWithoutFinalizing(_ proposal: Proposal, _ core: borrowing ReplicaCore) -> Answer.Result? {
         if let refusal = core.keyspace.refusal(of: .administer, to: proposal.caller) { return .failed(refusal.failure) }
-        guard proposal.version == 1, proposal.data == core.limits.featureLevel.encode() else { return .failed(.noRequest) }
-        guard core.keyspace.featureLevel < core.limits.featureLevel else {
+        guard proposal.version == 1, let wanted = try? FeatureLevel(decoding: proposal.data), wanted <= core.limits.featureLevel else {
+            return .failed(.noRequest)
+        }
+        guard core.keyspace.featureLevel < wanted else {
             return .outcome(Outcome(revision: core.keyspace.revision, result: .none))
         }
         var obstacles: [String] = []
         for member in core.raft.configuration.members where member.id != core.raft.id {
             let level = greeted.first { $0.member == member.id }?.level
-            guard level ?? .first < core.limits.featureLevel else { continue }
+            guard level ?? .first < wanted else { continue }
             obstacles.append(member.name + (level == nil ? " is unreachable" : " runs an older version"))
         }
         guard !obstacles.isEmpty else { return nil }
@@ -138,8 +140,10 @@ extension ReplicaLimits {
 }
 
 extension Request.Body {
-    /// Raises the cluster to the newest feature level. Answered with an outcome without a result.
-    public static var finalizeUpgrade: Request.Body {
-        .propose(Proposal(kind: .featureLevel, data: FeatureLevel.newest.encode()), isForwarded: false)
+    public static var finalizeUpgrade: Request.Body { .raiseLevel(to: .newest) }
+
+    /// Answered with an outcome without a result.
+    public static func raiseLevel(to level: FeatureLevel) -> Request.Body {
+        .propose(Proposal(kind: .featureLevel, data: level.encode()), isForwarded: false)
     }
 }

@@ -15,14 +15,15 @@ struct RootReset {
     /// `logged` is the code of the failure that was logged last.
     func attempt(after logged: Failure.Code? = nil) {
         guard !store.isStopping else { return }
-        // An operator without root's password cannot finalize the upgrade.
-        let isFinalizing = store.engine.node.replica.featureLevel < .rootResets
-        store.requests.submitAsMember(isFinalizing ? .finalizeUpgrade : .change(.resetRoot(hash: hash, tag: Bytes(utf8: tag)))) { answer in
+        // An operator without root's password cannot finalize the upgrade. A higher level would rule out a rollback without need.
+        let isRaising = store.engine.node.replica.featureLevel < .rootResets
+        let reset = AuthChange.resetRoot(hash: hash, tag: Bytes(utf8: tag))
+        store.requests.submitAsMember(isRaising ? .raiseLevel(to: .rootResets) : .change(reset)) { answer in
             switch answer.result.applied() {
-            case .success where !isFinalizing:
+            case .success where !isRaising:
                 log.warning("reset root's password and ended its tokens, because of --reset-root-password", metadata: ["value": "\(tag)"])
             case .success:
-                log.warning("finalized the upgrade, which --reset-root-password needs")
+                log.warning("raised the feature level to \(FeatureLevel.rootResets), which --reset-root-password needs")
                 store.gate.catchUp.wait { _ in attempt() }
             case .failure(let failure):
                 if failure.code != logged { log.warning("--reset-root-password has to wait: \(failure.message)") }
