@@ -95,7 +95,7 @@ final class EtcdWatchStream {
         watch.feed.id = listener
         watches[watch.id] = watch
         response.id = watch.id
-        // As in etcd, a watch outlives the token of the user who created it.
+        // As in etcd, a watch outlives the token of the user who created it. Unlike in etcd, it ends with the password.
         var options = WatchOptions(by: store.gate.user(of: call), client: call.flow)
         options.stream = number
         options.progressInterval = wanted.wantsProgress ? progressInterval : nil

@@ -83,6 +83,7 @@ public final class Store {
         spaceAlarm.review()
         for answer in effects.group.answers { requests.give(answer) }
         versions.end(effects.group.endedReaders)
+        gate.endCallsOfOldPasswords()
         watches.deliver(effects.group.news)
         // After the news: a watch that ends is told its progress, which includes this turn's changes.
         if cluster.leader == nil, cluster.isRemoved { endOpenStreams(.removed) } else if let streamsEnd { endOpenStreams(streamsEnd) }

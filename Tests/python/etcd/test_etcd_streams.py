@@ -125,7 +125,7 @@ def test_one_connection_holds_thousands_of_watch_streams(store):
     true(all(b"changed" in next(stream) for stream in streams), "a stream missed the write")
 
 
-def test_a_watch_outlives_a_password_change_but_not_its_user(cluster, store):
+def test_a_watch_outlives_its_token_but_not_its_user(cluster, store):
     def etcdctl(command, text=None):
         cluster.run(ETCDCTL, "--endpoints", cluster.endpoints[0], *PATIENT, *command.split(), input=text, status=0)
 

@@ -66,9 +66,9 @@ public final class Accounts {
     }
 
     public func change(_ call: Call, _ request: Wire.AuthRequest, then: @escaping () -> Void) {
-        func hashing(_ password: Bytes, _ change: @escaping (_ hash: Bytes) -> AuthChange) {
+        func hashing(_ password: Bytes, replacing old: Bytes = Bytes(), _ change: @escaping (_ hash: Bytes) -> AuthChange) {
             guard !password.isEmpty else { return propose(change(Bytes()), for: call, then) }
-            passwords.hash(password, in: call.flow) { [self] hash in
+            passwords.hash(password, replacing: old, in: call.flow) { [self] hash in
                 switch hash {
                 case nil: call.fail(Dismissal(failure: .tooManyWaiting, retryAfter: 1))
                 case .failure(let error): call.fail(Failure(.failedPrecondition, "cannot hash the password: \(error)"))
@@ -78,7 +78,9 @@ public final class Accounts {
         }
         switch request {
         case .addUser(let name, let password): hashing(password) { .user(name, .add(hash: $0)) }
-        case .setPassword(let name, let password): hashing(password) { .user(name, .setPassword(hash: $0)) }
+        case .setPassword(let name, let password):
+            let old = engine.node.replica.auth[user: name]?.passwordHash ?? Bytes()
+            hashing(password, replacing: old) { .user(name, .setPassword(hash: $0)) }
         case .change(let change):
             if let failure = refusal(ofHashIn: change) { return call.fail(failure) }
             propose(change, for: call, then)

@@ -23,6 +23,7 @@ public final class Gate {
     private var renewsTokensAt = Instant.zero
     /// The callers of long-lived calls.
     private var streams = Slots<Caller>()
+    private let signedIn = SignedInCalls()
 
     init(_ loop: Loop, _ engine: Engine, _ requests: Requests, audit: AuditTrail, keepsClientsFromRaft: Bool) {
         (self.loop, self.engine, self.requests, self.audit) = (loop, engine, requests, audit)
@@ -124,11 +125,15 @@ public final class Gate {
         }
     }
 
-    /// The caller as a user, whatever becomes of its token.
+    /// The caller as a user, whatever becomes of its token. The call then ends when that user's password changes.
     public func user(of call: Call) -> Caller {
+        signedIn.add(call, engine.node.replica.auth)
         let user = engine.node.replica.auth.userID(of: call.caller)
         return call.caller.isStranger ? user.asStranger : user
     }
+
+    /// Must run before a turn's news is delivered.
+    func endCallsOfOldPasswords() { signedIn.endOutdated(engine.node.replica.auth) }
 
     // MARK: Tokens
 

@@ -44,11 +44,18 @@ final class Passwords {
     init(_ loop: Loop, _ workers: Workers, scheme: Password.Scheme) { (self.loop, self.workers, self.scheme) = (loop, workers, scheme) }
 
     /// `completion` gets nil when too many are being hashed.
-    func hash(_ password: Bytes, in flow: Flow, _ completion: @escaping (Result<Bytes, TLSFailure>?) -> Void) {
+    func hash(_ password: Bytes, replacing old: Bytes, in flow: Flow, _ completion: @escaping (Result<Bytes, TLSFailure>?) -> Void) {
         workers.take(.password, for: flow) { [scheme] in
             guard case .success(let slot) = $0 else { return completion(nil) }
-            slot.run({ Result { () throws(TLSFailure) in try Password.hash(password, as: scheme) } }, then: completion)
+            slot.run({ Result { () throws(TLSFailure) in try Self.hash(password, replacing: old, scheme) } }, then: completion)
         }
+    }
+
+    /// Installers set the same password at every run. It keeps its hash, because a new one would end the user's watches.
+    private static func hash(_ password: Bytes, replacing old: Bytes, _ scheme: Password.Scheme) throws(TLSFailure) -> Bytes {
+        let new = try Password.hash(password, as: scheme)
+        guard !old.isEmpty, (Password.bcryptCost(of: old) == nil) == (Password.bcryptCost(of: new) == nil) else { return new }
+        return (try? Password.matches(password, old)) == true ? old : new
     }
 
     /// `hash` is empty when there is no such user, or it has no password.
