@@ -22,7 +22,7 @@ struct Routes {
             for prefix in EtcdRoute.prefixes { table[prefix + name] = etcd.route(named: prefix + name) }
         }
         let scrapes = Scrapes(services.telemetry, http, probes)
-        table["/metrics"] = Route(methods: ["GET"], rules: .required("/metrics"), patience: nil) { call, _ in scrapes.answer(call.web) }
+        table["/metrics"] = Route(methods: ["GET"], rules: .required("/metrics"), patience: nil) { call, _ in scrapes.answer(call) }
         table["/debug/vars"] = Route(methods: ["GET"], rules: .required("/debug/vars")) { call, _ in
             call.respond(services.telemetry.report().debugVariables)
         }

@@ -17,17 +17,24 @@ extension Store {
         ask(call, .setQuota(quota)) { _ in then() }
     }
 
-    /// Names of keys can be secret. So a user sees the rules that can refuse it, and only the folders that it may read.
+    /// Names of keys can be secret. So a user sees only the prefixes whose rules can refuse it, unless it is an administrator.
+    public func quotaFilter(for call: Call) -> @Sendable (_ prefix: Bytes) -> Bool {
+        guard gate.catchUp.isSettled else { return { _ in false } }
+        guard gate.refusal(of: .administer, to: call) != nil else { return { _ in true } }
+        return { [auth = engine.node.replica.auth, caller = call.caller] in auth.permitsAnyKey(under: $0, to: caller) }
+    }
+
+    /// Of a rule on each folder, a user sees only the folders that it may read.
     public func quotas(_ call: Call, then: @escaping ([QuotaUse]) -> Void) {
         scan(call, .signedIn) {
             $0.quotaSurvey.measure()
-        } then: { [gate, engine] uses in
-            let (administers, auth) = (gate.refusal(of: .administer, to: call) == nil, engine.node.replica.auth)
+        } then: { [self] uses in
+            let isShown = quotaFilter(for: call)
             func mayRead(_ prefix: Bytes) -> Bool { gate.refusal(of: .read(.prefix(prefix)), to: call) == nil }
             then(
                 uses.compactMap { use in
                     guard !mayRead(use.quota.prefix) else { return use }
-                    guard administers || auth.permitsAnyKey(under: use.quota.prefix, to: call.caller) else { return nil }
+                    guard isShown(use.quota.prefix) else { return nil }
                     var shown = use
                     shown.folders.removeAll { !mayRead($0.name) }
                     return shown

@@ -1,6 +1,7 @@
 """Quotas for prefixes, through the command line and both APIs."""
 
 import json
+import re
 
 import grpc
 import httpx
@@ -75,6 +76,9 @@ def test_every_copy_keeps_the_rules_and_the_keys_over_them(rig, source):
 
 @pytest.mark.cluster(members=1)
 def test_a_user_cannot_change_rules_or_see_those_of_other_keys(cluster):
+    def prefixes(address, user=None):
+        headers = {"Authorization": cluster.cli("login", user, "--print", input="secret\n").strip()} if user else {}
+        return re.findall(r'quota_used{prefix="(.*?)"', httpx.get(f"http://{address}/metrics", headers=headers, timeout=60).text)
     for name in ("root", "bob"):
         cluster.cli("user", "add", name, input="secret\n")
     for words in ["role add own", "role grant own readwrite bob/ --prefix", "user grant bob own", "user grant root root",
@@ -84,6 +88,12 @@ def test_a_user_cannot_change_rules_or_see_those_of_other_keys(cluster):
     equal([rule["prefix"] for rule in cluster.json("quota", "list")["quotas"]], ["bob/"])
     for words in ["quota set bob/ --keys 9", "quota remove bob/", "du eve/"]:
         assert "permission denied" in cluster.try_cli(*words.split(), status=2).stderr
+    cluster.cli_flags, member, monitoring = [], cluster[0], free_address()
+    assert [prefixes(member.endpoint, user) for user in ("bob", "root")] == [["bob/"], ["bob/", "eve/"]]
+    member.stop()
+    member.flags += ["--public-metrics", "--listen-metrics", f"http://{monitoring}"]
+    member.start().wait_until_ready()
+    assert [prefixes(member.endpoint), prefixes(monitoring)] == [[], ["bob/", "eve/"]]
 
 
 def test_du_sends_any_number_of_rows_and_no_values():

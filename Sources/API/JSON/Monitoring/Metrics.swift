@@ -164,10 +164,13 @@ struct Metrics {
         page.add("archive_interval_seconds", .gauge, "The time between uploads.", Double(archive.intervalMs) / 1_000)
     }
 
-    /// Only configured prefixes are labels: metrics may need no login, and names of keys can be secret.
-    private mutating func addQuotas() {
+    var quotas: QuotaSurvey { measured.quotas }
+
+    /// The part of the page that depends on who asks. Only configured prefixes are labels, because names of keys can be secret.
+    static func text(of quotas: [QuotaUse]) -> String {
+        var page = MetricsPage(prefix: "swiftwater_")
         var series: [(labels: MetricsPage.Labels, limit: Int, used: Int)] = []
-        for use in measured.quotas.measure() {
+        for use in quotas {
             for case (let unit, let limit?, let used) in [
                 ("bytes", use.quota.bytes, use.used.bytes), ("keys", use.quota.keys, use.used.keys),
             ] {
@@ -178,6 +181,7 @@ struct Metrics {
         page.add(
             "prefix_quota_used", .gauge, "The use of that quota; with --each, by the fullest folder.",
             each: series.map { ($0.labels, $0.used) })
+        return page.text
     }
 
     private mutating func addStore() {
@@ -188,7 +192,6 @@ struct Metrics {
         page.add(
             "quota_bytes", .gauge, "Store size at which writes that add data are refused; 0 if there is no quota.", report.status.quotaBytes
         )
-        addQuotas()
         page.add("slow_requests_total", .counter, "Requests over --slow-request or --slow-apply, logged or not.", measured.slowRequests)
         page.add("memory_budget_bytes", .gauge, "The memory that this member may use.", measured.memoryBudget)
         page.add("socket_bytes", .gauge, "Memory that the kernel holds in the queues of accepted connections.", SocketQueues.bytes)

@@ -1,14 +1,27 @@
 import Base
 import EventLoop
+import GRPC
 import HTTP
+import Keyspace
 import Server
 
 /// Answers `/metrics`. Scrapes bypass the scheduler, because they matter most under overload; those that arrive together share one page.
 final class Scrapes {
+    private struct Wish: Sendable {
+        let takesGzip: Bool
+        let showsQuota: @Sendable (_ prefix: Bytes) -> Bool
+    }
+
+    /// Scrapes with the same variant get the same bytes.
+    private struct Variant: Hashable {
+        let isPacked: Bool
+        let prefixes: [Bytes]
+    }
+
     private let telemetry: Telemetry
     private let http: HTTPServer
     private let probes: Probes
-    private var waiting: [ObjectIdentifier: JSONExchange] = [:]
+    private var waiting: [ObjectIdentifier: (exchange: JSONExchange, wish: Wish)] = [:]
     private var isRunning = false
 
     init(_ telemetry: Telemetry, _ http: HTTPServer, _ probes: Probes) {
@@ -17,9 +30,12 @@ final class Scrapes {
         self.probes = probes
     }
 
-    func answer(_ exchange: JSONExchange) {
+    func answer(_ call: Call) {
+        let exchange = call.web
         let id = ObjectIdentifier(exchange)
-        waiting[id] = exchange
+        var showsQuota = call.store.quotaFilter(for: call)
+        if exchange.http.client.role == .metrics { showsQuota = { _ in true } }
+        waiting[id] = (exchange, Wish(takesGzip: exchange.takesGzip, showsQuota: showsQuota))
         exchange.onCancel = { self.waiting[id] = nil }
         run()
     }
@@ -27,23 +43,33 @@ final class Scrapes {
     /// The loop only copies its figures. A thread that may block reads the rest, and writes the text.
     private func run() {
         guard !isRunning, !waiting.isEmpty else { return }
-        let served = exchange(&waiting, with: [:]).values
+        let served = Array(exchange(&waiting, with: [:]).values)
         let metrics = Metrics(telemetry, http, probes.tally, scrapes: served.count)
-        let packs = served.contains(where: \.takesGzip)
-        func respond(_ reply: Reply, packed: Bytes?) {
+        func respond(_ replies: [Reply]) {
             isRunning = false
-            var short = reply.setting("Content-Encoding", "gzip")
-            short.body = packed ?? Bytes()
-            for exchange in served { exchange.respond(packed != nil && exchange.takesGzip ? short : reply) }
+            for (scrape, reply) in zip(served, replies) { scrape.exchange.respond(reply) }
             run()
         }
-        isRunning = http.loop.work {
-            let reply = Metrics.reply(metrics.text())
-            return (reply, packs ? Compression.gzip.pack(reply.body) : nil)
-        } then: {
-            respond($0.0, packed: $0.1)
+        isRunning = http.loop.work({ [wishes = served.map(\.wish)] in Self.replies(to: wishes, metrics) }, then: respond)
+        if !isRunning { respond(served.map { _ in Reply.text(503, "the worker pool is full\n").retriable }) }
+    }
+
+    private static func replies(to wishes: [Wish], _ metrics: Metrics) -> [Reply] {
+        let quotas = metrics.quotas.measure()
+        let common = metrics.text()
+        var made: [Variant: Reply] = [:]
+        return wishes.map { wish in
+            let shown = quotas.filter { wish.showsQuota($0.quota.prefix) }
+            let variant = Variant(isPacked: wish.takesGzip, prefixes: shown.map(\.quota.prefix))
+            if let reply = made[variant] { return reply }
+            var reply = Metrics.reply(common + Metrics.text(of: shown))
+            if wish.takesGzip, let packed = Compression.gzip.pack(reply.body) {
+                reply = reply.setting("Content-Encoding", "gzip")
+                reply.body = packed
+            }
+            made[variant] = reply
+            return reply
         }
-        if !isRunning { respond(Reply.text(503, "the worker pool is full\n").retriable, packed: nil) }
     }
 }
 
