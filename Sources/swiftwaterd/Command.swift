@@ -330,6 +330,7 @@ struct Command: ParsableCommand {
         gateway.names += (listen + [advertise, http].compactMap { $0 }).map(\.description)
         let urls = (listeners.listenClient?.values ?? []) + (listeners.listenClientHttp?.values ?? [])
         gateway.names += urls.compactMap { $0.address?.description }
+        gateway.names += (membership.advertiseClientUrls?.listItems ?? []).compactMap { ListenURL($0)?.address?.description }
         gateway.access = web.access
         gateway.control = enableFaults ? control : nil
         return gateway

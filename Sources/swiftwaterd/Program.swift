@@ -26,7 +26,7 @@ enum Program {
         } catch {
             let code = Command.exitCode(for: error)
             guard code != .success, !(error is ExitCode) else { Command.exit(withError: error) }
-            complain([Command.fullMessage(for: error)])
+            complain([neverSuggested.reduce(Command.fullMessage(for: error)) { $0.replacing(" Did you mean '--\($1)'?", with: "") }])
             exit(code.rawValue)
         }
     }

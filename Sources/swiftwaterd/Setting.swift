@@ -28,6 +28,15 @@ struct Setting {
     var variable: String { Self.variable(for: name) }
     var takesList: Bool { kind == .list || valueName.hasSuffix(",…") }
 
+    var restrictsAccess: Bool { ["require-", "allowed-", "crl", "peer-ca", "disable-json"].contains { name.contains($0) } }
+    /// An empty value is mostly an unset shell variable, and the default would drop a protection or open another store.
+    var refusesEmptyValue: Bool { restrictsAccess || Self.safeguards.contains(name) || name == "config" || name == "data-dir" }
+
+    private static let safeguards = [
+        "cert", "key", "ca", "peer-cert", "peer-key", "peer-secret-file", "cipher-suites", "tls-min-version", "cluster-token",
+        "root-password-file", "token-ttl", "audit-log", "audit-data", "archive", "archive-key-file", "archive-retention",
+    ]
+
     static func variable(for name: String) -> String { variablePrefix + name.uppercased().map { $0 == "-" ? "_" : $0 } }
 
     /// Read from ArgumentParser's description of `Command`: a new flag is a setting without further work.
@@ -72,21 +81,4 @@ struct Setting {
         case .list(let texts): texts.flatMap { arguments(.string($0)) }
         }
     }
-}
-
-/// The candidate that the fewest edits make of `word`.
-func nearest(to word: String, among candidates: [String]) -> (candidate: String, edits: Int)? {
-    guard word.utf8.count <= 200 else { return nil }
-    return candidates.map { (candidate: $0, edits: editDistance(word.lowercased(), $0.lowercased())) }.min { $0.edits < $1.edits }
-}
-
-/// Levenshtein's distance.
-private func editDistance(_ a: String, _ b: String) -> Int {
-    var row = Array(0...b.count)
-    for x in a {
-        var next = [row[0] + 1]
-        for (place, y) in b.enumerated() { next.append(min(row[place] + (x == y ? 0 : 1), row[place + 1] + 1, next[place] + 1)) }
-        row = next
-    }
-    return row[b.count]
 }

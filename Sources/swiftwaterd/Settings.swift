@@ -39,7 +39,12 @@ struct Settings {
         all = try Setting.all()
         add(source(arguments: arguments))
         add(source(environment: environment))
-        if case .string(let path) = given["config"]?.first?.value { add(try source(file: path)) }
+        do throws(SettingsFailure) {
+            if case .string(let path) = given["config"]?.first?.value, !path.isEmpty { add(try source(file: path)) }
+        } catch {
+            mistakes += error.lines
+        }
+        refuseEmptyValues(environment)
         guard mistakes.isEmpty else { throw SettingsFailure(lines: mistakes) }
     }
 
@@ -50,9 +55,16 @@ struct Settings {
             guard let setting = all.first(where: { $0.name == name }) else { preconditionFailure("there is no setting \(name)") }
             given[name] = [(setting.value([value.text]), value.origin)]
         }
-        let displaced = all.filter { !names.contains($0.name) }.map(\.variable).filter { environment[$0]?.isEmpty == false }
-        displacedVariables = displaced
-        add(source(environment: environment.filter { !displaced.contains($0.key) }))
+        var supplied = environment
+        for setting in all where !names.contains(setting.name) {
+            guard supplied.removeValue(forKey: setting.variable)?.isEmpty == false else { continue }
+            displacedVariables.append(setting.variable)
+            let isOff = if case .bool(false) = setting.value(in: environment) { true } else { false }
+            guard setting.restrictsAccess, !isOff, translated[setting.name] == nil || isEtcdDefault(setting.name) else { continue }
+            mistakes.append("\(setting.variable) restricts access, but has no effect under the name etcd: use --\(setting.name) instead")
+        }
+        add(source(environment: supplied))
+        refuseEmptyValues(supplied)
         guard mistakes.isEmpty else { throw SettingsFailure(lines: mistakes) }
     }
 
@@ -121,13 +133,28 @@ struct Settings {
         let known = all.map(\.variable)
         for variable in ours.keys.sorted() where !known.contains(variable) && !Self.belongsToOthers(variable) {
             let mostEdits = variable.count - Setting.variablePrefix.count > 4 ? 2 : 1
-            if let (meant, edits) = nearest(to: variable, among: known), edits <= mostEdits {
-                mistakes.append("\(variable): unknown setting. Did you mean \(meant)?")
+            let name = variable.dropFirst(Setting.variablePrefix.count).lowercased().replacing("_", with: "-")
+            let misspelt = nearest(to: name, among: all.map(\.name)).flatMap { $0.edits <= mostEdits ? $0.candidate : nil }
+            if let meant = misspelt ?? settingButForLastWord(of: name, among: all.map(\.name)) {
+                let advice = neverSuggested.contains(meant) ? "" : " Did you mean \(Setting.variable(for: meant))?"
+                mistakes.append("\(variable): unknown setting.\(advice)")
             } else {
                 ignoredVariables.append(variable)
             }
         }
         return Source(value: { $0.value(in: ours) }, origin: \.variable)
+    }
+
+    /// An empty variable yields to any other source, so it matters only where there is none.
+    private mutating func refuseEmptyValues(_ environment: [String: String]) {
+        for setting in all where setting.refusesEmptyValue {
+            switch given[setting.name]?.first {
+            case nil where environment[setting.variable] == "":
+                mistakes.append("\(setting.variable) is empty: give it a value, or unset it")
+            case (.string(""), let origin)?: mistakes.append("\(origin): --\(setting.name) is empty: give it a value, or remove it")
+            default: break
+            }
+        }
     }
 
     /// The client's variables, and those that Kubernetes sets for each Service whose name begins with "swiftwater".
@@ -142,8 +169,9 @@ struct Settings {
         for entry in try SettingsFile.documents(at: path).joined() {
             func refuse(_ reason: String) { mistakes.append("\(path):\(entry.line): '\(entry.key)' \(reason)") }
             guard let setting = all.first(where: { $0.name == entry.key }) else {
-                let meant = nearest(to: entry.key, among: all.map(\.name)).map { " Did you mean '\($0.candidate)'?" }
-                refuse("is not a known setting.\(meant ?? "")")
+                let meant = nearest(to: entry.key, among: all.map(\.name))?.candidate
+                let advice = meant.flatMap { neverSuggested.contains($0) ? nil : " Did you mean '\($0)'?" }
+                refuse("is not a known setting.\(advice ?? "")")
                 continue
             }
             if let first = lines[entry.key] {

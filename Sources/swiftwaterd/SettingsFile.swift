@@ -29,7 +29,18 @@ enum SettingsFile {
         yaml_parser_set_input_file(parser, file)
         var documents: [[Entry]] = []
         while let entries = try nextDocument(parser, path) { documents += entries.isEmpty ? [] : [entries] }
+        guard !documents.isEmpty || !isBlank(file, bytesRead: parser.pointee.offset) else {
+            throw SettingsFailure(lines: ["\(path) is empty: restore its settings. To run with the defaults, put a comment in it"])
+        }
         return documents
+    }
+
+    /// A failed template or a full disk leaves such a file, and the defaults would found a new store. A pipe cannot be read again.
+    private static func isBlank(_ file: UnsafeMutablePointer<FILE>, bytesRead: Int) -> Bool {
+        guard fseek(file, 0, SEEK_SET) == 0 else { return bytesRead <= 1 }
+        var byte = fgetc(file)
+        while isspace(byte) != 0 { byte = fgetc(file) }
+        return byte == EOF
     }
 
     /// Nil at the end of the file.

@@ -32,8 +32,8 @@ final class BrowserGuard {
         // A name that somebody else owns may resolve to this machine (DNS rebinding): to the browser our answers are then that
         // site's own.
         guard !checksHost || known.isName(host) else {
-            return .text(
-                421, "'\(host.host)' is not a name of this member: use its address, or start it with --http-names \(host.host)\n")
+            let remedy = "use its address, or start it with --http-names \(host.host) (under the name etcd: SWIFTWATER_HTTP_NAMES)"
+            return .text(421, "'\(host.host)' is not a name of this member: \(remedy)\n")
         }
         guard let origin else {
             return Self.isFetchedByAnotherPage(asked) ? .foreignPage : nil
@@ -137,5 +137,6 @@ struct KnownAddresses: Sendable {
 }
 
 extension Reply {
-    fileprivate static let foreignPage = Reply.text(403, "cross-origin requests are not allowed\n")
+    fileprivate static let foreignPage = Reply.text(
+        403, "cross-origin requests are not allowed; --cors can allow a site to use etcd's routes\n")
 }

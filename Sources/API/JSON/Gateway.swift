@@ -107,7 +107,7 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
         let (asked, client, origin) = (exchange.asked, exchange.http.client, exchange.asked.head["origin"].map(Origin.init))
         guard access.serves(asked.path, isProbe: isProbe, on: client.role) else { return .text(404, "not found\n") }
         if let refusal = access.refusal(ofHostIn: asked, from: client) { return refusal }
-        let checksHost = access.allowedHosts == nil && client.role != .metrics
+        let checksHost = access.checksHost(of: asked.path, isProbe: isProbe, from: origin, client)
         let refusal = browsers.refusal(of: asked, from: origin, isSecure: client.isSecure, checksHost: checksHost) {
             services?.telemetry.report()
         }

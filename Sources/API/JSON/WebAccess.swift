@@ -5,6 +5,8 @@ import HTTP
 public struct WebAccess: Sendable {
     /// Replaces the check of the member's own names. `*` allows all.
     public var allowedHosts: [String]?
+    /// etcd's clients may know a member by any name.
+    public var skipsEtcdHostCheck = false
     /// Foreign pages that may use etcd's routes. `*` allows all, and `anonymous` all whose browser shows no certificate.
     public var allowedOrigins: [String] = []
     /// False leaves only probes and metrics.
@@ -23,6 +25,18 @@ public struct WebAccess: Sendable {
     }
 
     static func isMetrics(_ path: String) -> Bool { path == "/metrics" || path == "/debug/vars" }
+
+    /// Whether the request must name this member as its host.
+    ///
+    /// After DNS rebinding, a page's POST has an `Origin`, but its GET has none. All of etcd's routes that touch keys take POST.
+    func checksHost(of path: String, isProbe: Bool, from origin: Origin?, _ client: HTTPClient) -> Bool {
+        guard allowedHosts == nil, client.role != .metrics else { return false }
+        guard skipsEtcdHostCheck else { return true }
+        if client.isSecure { return false }
+        if let origin { return permission(for: origin, toAsk: path, isProbe: isProbe, lendsCertificate: false) == nil }
+        let isEtcdRoute = isProbe || Self.isMetrics(path) || ["/v2", "/v3"].contains(where: path.hasPrefix)
+        return !isEtcdRoute && client.role != .peer
+    }
 
     /// Over TLS the certificate already defeats DNS rebinding.
     func refusal(ofHostIn asked: Asked, from client: HTTPClient) -> Reply? {

@@ -44,10 +44,11 @@ extension Status {
 }
 
 extension MemberOptions {
-    /// An address that other hosts could reach without TLS, unless `--insecure` allows that.
+    /// An address that other hosts could reach without TLS, unless `--insecure` or `--allow-plaintext` allows that.
     private var exposedAddress: HostPort? {
         guard credentials == nil, !isInsecure, !listeners.hasPeerListener else { return nil }
-        return ([listen] + alsoListen + (http.map { [$0] } ?? [])).first { !$0.isLoopback }
+        let allowed = listeners.allowedPlaintext.filter(\.isExposed).map(\.address)
+        return ([listen] + alsoListen + (http.map { [$0] } ?? [])).first { !$0.isLoopback && !allowed.contains($0) }
     }
 
     private func risk(at address: HostPort) -> String {
@@ -61,7 +62,19 @@ extension MemberOptions {
         }
     }
 
+    /// The remedy is never `--insecure`: beside certificates, that would admit plaintext peers on the shared port.
+    private func checkPlaintextListeners() throws(StartFailure) {
+        let exposed = (listeners.clients + listeners.clientHTTP + listeners.peers).filter(\.isExposed)
+        guard let open = exposed.first(where: { !listeners.allowedPlaintext.contains($0) }) else { return }
+        throw .usage(
+            """
+            without TLS, anyone who can reach \(open) needs no certificate, and anyone on the way can read and change the data. Use \
+            https:// or a loopback address. On a trusted network, set --allow-plaintext \(exposed.map(\.description).joined(separator: ","))
+            """)
+    }
+
     func checkExposure() throws(StartFailure) {
+        try checkPlaintextListeners()
         guard let open = exposedAddress, PlaintextExemption(directory: dataDirectory) == nil else { return }
         let (name, host) = (name ?? "n1", advertise?.host ?? (open.isUnspecified ? "HOST" : open.host))
         throw .usage(

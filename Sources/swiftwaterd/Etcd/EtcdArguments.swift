@@ -46,7 +46,7 @@ struct EtcdArguments {
         if Translation.nativeOnly.contains(spelling) {
             advice = "Set \(Setting.variable(for: spelling)) instead."
         } else if let (meant, edits) = nearest(to: spelling, among: EtcdFlag.all.map(\.name)), edits <= spelling.count / 4 {
-            advice = "Did you mean --\(meant)?"
+            if !neverSuggested.contains(meant) { advice = "Did you mean --\(meant)?" }
         }
         return EtcdFailure("flag provided but not defined: -\(spelling.quoted.dropFirst().dropLast())\n\(advice)", exitCode: 2)
     }

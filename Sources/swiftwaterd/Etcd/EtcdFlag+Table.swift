@@ -66,8 +66,9 @@ extension EtcdFlag {
         copy("cipher-suites", .list, "cipher-suites", "Allowed TLS 1.2 cipher suites."),
         copy("tls-min-version", .text, "tls-min-version", "TLS1.2 or TLS1.3.", "TLS1.2"),
         copy("tls-max-version", .text, "tls-max-version", "TLS1.2 or TLS1.3."),
-        copy("cors", .list, "cors", "Origins whose web pages may call this member. Unless set, not with a client certificate.", "*"),
-        copy("host-whitelist", .list, "http-allowed-hosts", "Host headers accepted over plain HTTP.", "*"),
+        copy("cors", .list, "cors", "Origins whose web pages may call this member. Unless set, none may.", "*"),
+        copy(
+            "host-whitelist", .list, "http-allowed-hosts", "Host headers accepted over plain HTTP. Unless set, any on etcd's routes.", "*"),
         convert("enable-grpc-gateway", .bool, ["disable-json"], "Serve the JSON API.", "true"),
         convert("auth-token", .text, ["token-ttl-fixed"], "simple, or jwt,OPTION=VALUE,… of which only ttl applies.", "simple"),
         convert("auth-token-ttl", .unsigned, ["token-ttl"], "Seconds until an unused simple token expires.", "300"),

@@ -30,7 +30,9 @@ enum EtcdHelp {
     private static func section(_ title: String, _ entries: [String]) -> String { "\(title):\n  " + entries.joined(separator: "\n  ") }
 
     private static func entry(_ flag: EtcdFlag) -> String {
-        "\(synopsis(flag))\n      \(flag.explanation)" + (flag.defaultValue.isEmpty ? "" : " Default: \(flag.defaultValue)")
+        // The web settings keep etcd's `*` only to recognize it.
+        let hasDefault = !["", "*"].contains(flag.defaultValue)
+        return "\(synopsis(flag))\n      \(flag.explanation)" + (hasDefault ? " Default: \(flag.defaultValue)" : "")
     }
 
     private static func synopsis(_ flag: EtcdFlag) -> String {

@@ -16,11 +16,11 @@ struct Translation {
     static let nativeOnly = [
         "memory", "max-value-size", "snapshot-after", "scrub-period", "audit-log", "audit-data", "trace-endpoint", "trace-sample",
         "enable-faults", "io-threads", "archive", "archive-retention", "archive-interval", "archive-key-file", "archive-restore",
-        "root-password-file", "reset-root-password", "peer-secret-file", "force-new-cluster-on", "recovery-choice",
+        "root-password-file", "reset-root-password", "peer-secret-file", "force-new-cluster-on", "recovery-choice", "http-names",
     ]
 
     /// Native switches for what etcd always does.
-    private static let alwaysOn = ["convert-etcd-data", "public-metrics", "readyz-requires-voter"]
+    private static let alwaysOn = ["convert-etcd-data", "public-metrics", "readyz-requires-voter", "skip-etcd-host-check"]
 
     private static let flagsByNativeName = Dictionary(
         uniqueKeysWithValues: EtcdFlag.all.flatMap { flag in flag.nativeNames.map { ($0, flag.name) } })
@@ -170,8 +170,12 @@ struct Translation {
     // MARK: Security
 
     private mutating func convertSecurity() {
-        // etcd allows every site, but has no dashboard for which operators put a certificate into their browser.
-        if etcd["cors"] == nil { set("cors", "anonymous") }
+        // etcd's defaults let any web page read and delete keys.
+        if etcd["cors"] == nil { values["cors"] = nil }
+        if etcd["host-whitelist"] == nil { values["http-allowed-hosts"] = nil }
+        let listeners = ["listen-client-urls", "listen-client-http-urls", "listen-peer-urls"].flatMap(etcd.urls)
+        let exposed = listeners.filter { ListenURL($0)?.isExposed == true }
+        if !exposed.isEmpty { set("allow-plaintext", exposed.joined(separator: ",")) }
         if etcd["trusted-ca-file"] != nil { set("require-client-cert", true, from: "trusted-ca-file") }
         set(etcd.isOn("client-cert-auth") ? "require-client-cert" : "ignore-cert-user", true)
         set("auto-tls-days", min(max(etcd.integer("self-signed-cert-validity"), 1), 5_000) * 365)

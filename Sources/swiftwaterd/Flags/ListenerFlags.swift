@@ -22,6 +22,12 @@ struct ListenerFlags: ParsableArguments {
     @Option(help: ArgumentHelp("Listeners for metrics and probes only, which need no user.", valueName: "url,…"))
     var listenMetrics: CommaList<ListenURL>?
 
+    @Option(
+        help: ArgumentHelp(
+            "The http:// listeners for clients or peers that may be on non-loopback addresses. For trusted networks only.",
+            valueName: "url,…"))
+    var allowPlaintext: CommaList<ListenURL>?
+
     private static let socketPathBytes = 107
 
     func apply(to options: inout MemberOptions) throws(StartFailure) {
@@ -29,6 +35,7 @@ struct ListenerFlags: ParsableArguments {
         options.listeners.clientHTTP = listenClientHttp?.values ?? []
         options.listeners.peers = listenPeer?.values ?? []
         options.listeners.metrics = listenMetrics?.values ?? []
+        options.listeners.allowedPlaintext = allowPlaintext?.values ?? []
         for url in options.listeners.allButPeers + options.listeners.peers where url.socketPath?.utf8.count ?? 0 > Self.socketPathBytes {
             throw .usage("\(url): Linux limits a socket's path to \(Self.socketPathBytes) bytes")
         }

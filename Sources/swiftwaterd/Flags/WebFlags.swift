@@ -13,6 +13,9 @@ struct WebFlags: ParsableArguments {
             valueName: "origin,…"))
     var cors: CommaList<String>?
 
+    @Flag(help: "Accept any Host over TLS, and on etcd's JSON API and metrics unless a web page sends the request.")
+    var skipEtcdHostCheck = false
+
     @Flag(help: "Turn off the JSON APIs and the dashboard. Metrics and probes remain.")
     var disableJson = false
 
@@ -22,6 +25,7 @@ struct WebFlags: ParsableArguments {
     var access: WebAccess {
         var access = WebAccess()
         access.allowedHosts = httpAllowedHosts?.values.map { $0.lowercased() }
+        access.skipsEtcdHostCheck = skipEtcdHostCheck
         access.allowedOrigins = cors?.values ?? []
         (access.servesJSON, access.hasPublicMetrics) = (!disableJson, publicMetrics)
         return access

@@ -88,12 +88,31 @@ def test_peers_may_differ_in_scheme(etcd):
     assert members[0].json("get", "--prefix", "m")["count"] == 3
 
 
+def test_a_web_page_reaches_no_data_but_etcds_clients_may_use_any_name(etcd):
+    member = etcd.member()
+    member.flags["advertise-client-urls"] = "http://advertised:2379"
+    member.env = {"SWIFTWATER_HTTP_NAMES": "service"}
+    url = member.start().client_url
+    etcds = [("/v3/kv/range", RANGE), ("/v3beta/kv/range", RANGE), ("/v3alpha/kv/deleterange", RANGE), ("/metrics", None)]
+    native = [("/v1/kv/ping", "{}"), ("/v1/kv/watch?key=k", None), ("/v1/cluster/log", None), ("/keys/k", "v"), ("/admin/status", None)]
+    for route in etcds + native:
+        for page in {"Origin": "https://site.example"}, {"Origin": "null"}, {"Sec-Fetch-Site": "cross-site"}:
+            response = request(url, *route, **page)
+            assert (response.status, response.headers["Access-Control-Allow-Origin"]) == (403, None), (route, page)
+        assert request(url, *route, Host="rebound.example", Origin="http://rebound.example").status == 421, route
+        assert request(url, *route, Host="rebound.example").status == (200 if route in etcds else 421), route
+    for host in "service", "advertised:2379", "localhost":
+        assert request(url, "/v1/kv/ping", "{}", Host=host, Origin=f"http://{host}").status == 200
+    assert request(member.peer_url, "/members", Host="any.example").status == 200
+
+
 def test_hosts_and_origins_can_be_restricted(etcd):
-    member = etcd.member().start()
+    member = etcd.member(flags={"cors": "*"}).start()
     url, site = member.client_url, "https://site.example"
     response = request(url, "/v3/kv/range", RANGE, Host="store", Origin=site)
     assert (response.status, response.headers["Access-Control-Allow-Origin"]) == (200, "*")
     assert request(url, "/v1/cluster/status", Origin=site).status == 403
+    assert request(url, "/v1/cluster/status", Host="store").status == 421
     member.kill()
     member.flags |= {"host-whitelist": "store,other", "cors": site}
     member.start()

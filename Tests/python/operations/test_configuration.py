@@ -125,7 +125,7 @@ def test_contradictions_name_their_sources(rig):
 
 
 def test_a_misspelt_variable_is_an_error_and_those_of_others_are_not(rig):
-    refused(rig, "", "Did you mean SWIFTWATER_DATA_DIR", "^SWIFTWATER_LEARNER: .*true or false",
+    refused(rig, "# defaults\n", "Did you mean SWIFTWATER_DATA_DIR", "^SWIFTWATER_LEARNER: .*true or false",
             SWIFTWATER_DATADIR="x", SWIFTWATER_LEARNER="2")
     others = ["PORT", "PORT_7401_TCP_ADDR", "SERVICE_HOST", "PEERS_SERVICE_PORT", "ENDPOINTS", "TOKEN", "COLOUR"]
     done = run(rig, "--check-config", "--config", "f", **{variable(name): "x" for name in others})

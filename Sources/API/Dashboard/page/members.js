@@ -14,10 +14,11 @@ function joinCommand(address, hasTLS) {
 // With a peer listener, as under the name etcd, clients and peers have certificates of their own.
 function peerJoinCommand(address, hasTLS, hasPeerTLS) {
   const scheme = (isSecure) => (isSecure ? 'https' : 'http');
+  const plaintext = [!hasTLS && 'http://HOST:2379', !hasPeerTLS && 'http://HOST:2380'].filter(Boolean).join(',');
   return ['swiftwaterd --name NAME', '--data-dir DIRECTORY', `--listen-client ${scheme(hasTLS)}://HOST:2379`,
     hasTLS && '--ca ca.crt --cert server.crt --key server.key', hasTLS && '--require-client-cert', `--listen-peer ${scheme(hasPeerTLS)}://HOST:2380`,
     hasPeerTLS && '--peer-ca ca.crt --peer-cert peer.crt --peer-key peer.key', hasPeerTLS && '--require-peer-cert',
-    !(hasTLS && hasPeerTLS) && !LOOPBACK.test(address) && '--insecure', `--join ${shellWord(address)}`].filter(Boolean).join(' \\\n  ');
+    plaintext && !LOOPBACK.test(address) && `--allow-plaintext ${plaintext}`, `--join ${shellWord(address)}`].filter(Boolean).join(' \\\n  ');
 }
 
 function unstartedRow({ etcd_id: id, name, peer_urls: urls, learner }) {

@@ -34,6 +34,9 @@ public struct ListenURL: Sendable, Hashable, CustomStringConvertible {
         }
     }
 
+    /// Other hosts can reach it without TLS.
+    public var isExposed: Bool { if case .tcp(let address) = place { !isSecure && !address.isLoopback } else { false } }
+
     public var socketPath: String? { if case .socket(let path) = place { path } else { nil } }
 
     public var description: String {

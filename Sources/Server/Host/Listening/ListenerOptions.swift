@@ -8,6 +8,8 @@ public struct ListenerOptions: Sendable {
     public var clientHTTP: [ListenURL] = []
     public var peers: [ListenURL] = []
     public var metrics: [ListenURL] = []
+    /// The listeners that other hosts may reach without TLS.
+    public var allowedPlaintext: [ListenURL] = []
 
     /// The other listeners use `MemberOptions.credentials`.
     public var peerCredentials: CredentialStore?
