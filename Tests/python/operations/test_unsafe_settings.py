@@ -36,7 +36,8 @@ def test_the_variables_of_kubernetes_and_of_the_client_are_harmless(rig, program
 
 def test_force_new_cluster_is_never_suggested(rig):
     (rig.directory / "file").write_text("new-cluster: true\nforce-cluster-on: n1\n")
-    attempts = [attempt(rig, words) for words in ("--config file", "--force-new-clustr", "--force-new-cluster-in", "etcd --forc-new-cluster")]
+    lines = ["--config file", "--force-new-clustr", "--force-new-cluster-in", "etcd --forc-new-cluster"]
+    attempts = [attempt(rig, line) for line in lines]
     attempts.append(attempt(rig, FORCE_NEW="1", FORCE_NEWCLUSTER="1", FORCE_NEW_CLUSTER_AT="n1"))
     for code, errors in attempts:
         assert code and not re.search("(?i)did you mean.*force", errors), errors
@@ -49,7 +50,8 @@ def test_a_restriction_is_not_ignored_under_the_name_etcd(rig):
 
 
 def test_an_empty_value_drops_no_protection(rig):
-    files = "config data-dir root-password-file archive archive-key-file audit-log cert key ca crl peer-ca peer-crl peer-secret-file".split()
+    files = """config data-dir root-password-file archive archive-key-file audit-log
+        cert key ca crl peer-ca peer-crl peer-secret-file""".split()
     variables = [name.upper().replace("-", "_") for name in [*files, "require-client-cert", "peer-allowed-names"]]
     code, errors = attempt(rig, **dict.fromkeys(variables, ""))
     assert code == 64 and all(f"SWIFTWATER_{name} is empty" in errors for name in variables), errors

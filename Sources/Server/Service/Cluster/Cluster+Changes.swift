@@ -33,6 +33,13 @@ extension Cluster {
         }
         if peerAddress == nil, let refusal = call.store.options.refusal(ofDroppingSchemeOf: request.address) { return call.fail(refusal) }
         call.visit?.note("add member \(request.name) at \(address)")
+        if let own = call.visit?.memberName, configuration[name: own] == nil {
+            guard own == request.name else {
+                return call.fail(Status(.permissionDenied, "\(own) is not a member yet and may only add itself"))
+            }
+            // Since the call's headers, authentication may have been turned on, or its member removed.
+            guard !engine.node.replica.isAuthOn else { return call.fail(AuthRefusal.unknownCaller.failure) }
+        }
         if let refusal = MemberCalls(store: call.store).refusal(ofNewMember: request.name) { return call.fail(refusal) }
         // The gate judged the call's headers, which may have come long before its message.
         if let refusal = call.store.gate.refusal(of: .administer, to: call) { return call.fail(refusal.failure) }

@@ -57,8 +57,9 @@ extension Cluster {
         guard let leader, engine.node.reaches(leader), !MemberCalls.isForwarded(call) else { return false }
         // "Whoever is best" asks this member to give up its own leadership.
         if kind == .transfer, request.name.isEmpty { return false }
-        // A newcomer finds the leader by itself.
-        if request.isFromNewcomer { return false }
+        // A newcomer may add only itself, which the leader checks by its certificate.
+        let showsNewCertificate = call.visit?.memberName.map { configuration[name: $0] == nil } == true
+        if request.isFromNewcomer || showsNewCertificate { return false }
         // A member that lags could not check the client's rights.
         return isReady || request.mayBePassedOn
     }

@@ -10,7 +10,8 @@ import Wire
 /// Decides who the caller is when a connection looks like a member's.
 ///
 /// Installers give clients both key usages and the peers' authority. So a certificate that names a user is that user, unless the
-/// configuration has a member of that name. On a shared port, any other name has no rights: it may be a deleted user's.
+/// configuration has a member of that name. With users on, an unknown name cannot join through a shared port: it may be a
+/// deleted user's.
 struct MemberCalls {
     let store: Store
 
@@ -59,7 +60,8 @@ struct MemberCalls {
     /// Sets `call.caller`. Returns false if the call has no business on a peer listener.
     func identify(_ call: ServerCall) -> Bool {
         guard call.role == .peer else {
-            if call.isMember, isConfigured(call) { call.caller = .member }
+            let mayAddItself = call.method == Self.addServer && !store.engine.node.replica.isAuthOn && !namesUser(call)
+            if call.isMember, isConfigured(call) || mayAddItself { call.caller = .member }
             return true
         }
         if let forwarded = call.metadata.bytes(Self.callerField) {

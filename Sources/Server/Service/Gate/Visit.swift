@@ -32,6 +32,8 @@ public final class Visit {
     /// Of a request over HTTP, as its header gave it: for a call that goes on to the leader.
     public var token: String? { didSet { hasToken = token != nil } }
     private(set) var hasToken = false
+    /// The name in the client's certificate, if that is a member's.
+    private(set) var memberName: String?
     /// The user's, once one is known: see `Flow`.
     var tenant: UInt64?
     /// Of a request over HTTP that is traced.
@@ -46,7 +48,7 @@ public final class Visit {
 
     convenience init(_ call: ServerCall) {
         self.init(by: call.caller, named: call.certificate?.user ?? Bytes(), from: call.peerAddress, to: call.method.bytes, call.clearance)
-        hasToken = call.hasToken
+        (hasToken, memberName) = (call.hasToken, call.caller == .member ? call.certificate?.name : nil)
         isCounted = clearance == .data || MethodRules(path: call.path)?.rates == .counted
     }
 
