@@ -15,6 +15,10 @@ struct Main {
         let words = (1..<max(1, Int(CommandLine.argc))).compactMap { CommandLine.unsafeArgv[$0] }.map { word in
             Bytes(copying: UnsafeRawBufferPointer(start: word, count: strlen(word)))
         }
+        // Every user of the machine can read a process's arguments.
+        for (word, offset) in PasswordArguments.find(in: words) {
+            (CommandLine.unsafeArgv[word + 1]! + offset).update(repeating: CChar(UInt8(ascii: "x")), count: words[word].count - offset)
+        }
         exit(Program().run(words).rawValue)
     }
 }

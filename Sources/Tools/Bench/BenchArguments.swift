@@ -107,7 +107,7 @@ struct BenchArguments: Tool {
     func kubernetesSettings(_ common: BenchSettings) throws(UsageError) -> KubernetesSettings {
         func duration(_ text: String, of option: String) throws(UsageError) -> Interval {
             if let interval = Durations.parse(text) { return interval }
-            throw UsageError("\(option) takes a duration such as 10s, up to 24h, not '\(text)'")
+            throw UsageError("\(option) takes a duration such as 10s, up to 24h, not '\(text)'", hint: Durations.hint(for: text))
         }
         var settings = KubernetesSettings(common: common, rate: kubernetes.rate, keeps: kubernetes.keep)
         settings.watchers = kubernetes.watchers ?? settings.watchers

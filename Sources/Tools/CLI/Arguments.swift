@@ -47,13 +47,16 @@ struct Arguments {
 
     /// Whether another word would be one too many: what looks like an option then is one.
     private var isComplete: Bool {
-        takesFreeValues && words.count == reference.arguments.count && reference.name != "transaction" && !flags.contains("--list")
+        let count = words.count + (values["--file"] == nil ? 0 : 1)
+        return takesFreeValues && count == reference.arguments.count && reference.name != "transaction" && !flags.contains("--list")
     }
 
     private func isKnown(_ word: Bytes) -> Bool {
         let name = Bytes(word.array.prefix { $0 != UInt8(ascii: "=") })
         return Habits.option(name.keyword, among: known) != nil
     }
+
+    private func isFileOption(_ word: Bytes) -> Bool { isKnown(word) && word.keyword.prefix { $0 != "=" } == "--file" }
 
     mutating func read(_ all: ArraySlice<Bytes>) throws(UsageError) {
         var rest = all
@@ -66,12 +69,18 @@ struct Arguments {
             } else if word == "--" {
                 wordsBeforeDashes = words.count
                 // A script's `set k --` can only mean that value. A shell may have dropped an empty variable after it.
-                let lacksValue = reference.arguments.last == .value && words.count == reference.arguments.count - 1
+                let lacksValue = reference.arguments.last == .value && words.count == reference.arguments.count - 1 && !isComplete
                 if !isOneShot, rest.isEmpty, lacksValue, !flags.contains("--list") { words.append(word) }
             } else if reference.arguments.first == .lock, word.hasPrefix("--wait") {
                 // In `lock deploy helm upgrade --wait`, it belongs to the command.
                 let hasCommand = words.count > (reference.name == "lock" ? 1 : 2)
                 if hasCommand { words.append(word) } else { try readOption(word, &rest) }
+            } else if isFileOption(word), words.count == 1, !flags.contains("--list") {
+                // Only as two words, so that a value such as `--file=/etc/passwd` cannot read a file.
+                guard !word.array.contains(UInt8(ascii: "=")) else {
+                    throw UsageError("after the key, write --file PATH", hint: "to store the text itself, put -- before the key")
+                }
+                try readOption(word, &rest)
             } else if takesFreeValues, !words.isEmpty, !(isComplete && isKnown(word)) {
                 try refuseKnownOption(word)
                 words.append(word)
@@ -111,6 +120,7 @@ struct Arguments {
         // `watch --key K` names a key; a certificate's key stands before the command.
         let isOwn = reference.options.contains { $0.name == name }
         if !isOwn, try connection.read(name, try Grammar.utf8(text, name)) { return }
+        guard !text.isEmpty else { throw .emptyValue(of: name) }
         values[name] = text
     }
 
@@ -118,6 +128,7 @@ struct Arguments {
         if value.keyword == "false" { return }
         flags.append(name)
         if value.keyword == "true" { return }
+        if name == "--prefix", value.isEmpty, isKnown(Bytes(utf8: AllKeys.flag)) { throw AllKeys.emptyPrefix }
         guard name == "--prefix", !value.isEmpty else { throw UsageError("\(name) takes no value") }
         words.append(value)
     }
@@ -146,18 +157,31 @@ struct Arguments {
         return reference.arguments.contains(.value) ? problem + ": quote a value that contains spaces" : problem
     }
 
-    /// A word that is a value. In a shell's command line, and before `--`, `-` reads standard input and `@FILE` reads a file.
-    func value(at place: Int) throws(UsageError) -> Bytes {
-        let word = words[place]
-        guard isOneShot, place < wordsBeforeDashes ?? .max else { return word }
-        if word == "-" { return Bytes(try readInput(STDIN_FILENO, named: "standard input")) }
-        guard word.hasPrefix("@") else { return word }
-        let descriptor = open(word.array.dropFirst().map { CChar(truncatingIfNeeded: $0) } + [0], O_RDONLY | O_CLOEXEC)
-        let reason = String(cString: strerror(errno))
-        let path = String(decoding: word.array.dropFirst(), as: UTF8.self)
-        guard descriptor >= 0 else {
-            throw UsageError("cannot read \(path): \(reason)", hint: "to store the word '@\(path)' itself, put -- before it")
+    /// The value of `K V` or of `K --file PATH`.
+    func value() throws(UsageError) -> Bytes {
+        if let path = values["--file"] {
+            guard words.count < 2 else { throw UsageError("\(reference.name): give a value or --file, not both") }
+            try expect(1...1)
+            return try contents(of: path)
         }
+        try expect(2...2)
+        let word = words[1]
+        // Many programs read a file for these spellings, so the user may mean either the file or the text.
+        guard isOneShot, wordsBeforeDashes ?? 2 > 1, word == "-" || word.hasPrefix("@") else { return word }
+        let reading = word == "-" ? "to read standard input, use --file -" : "to read a file, use --file PATH"
+        throw UsageError(
+            "\(reference.name): the value \(Quoting.word(word)) is ambiguous",
+            hint: "\(reading); to store the text itself, put -- before the key")
+    }
+
+    private func contents(of file: Bytes) throws(UsageError) -> Bytes {
+        guard file != "-" else {
+            guard isOneShot else { throw UsageError("--file - works only in a single command from the shell") }
+            return Bytes(try readInput(STDIN_FILENO, named: "standard input"))
+        }
+        let path = String(decoding: file.array, as: UTF8.self)
+        let descriptor = open(file.array.map { CChar(truncatingIfNeeded: $0) } + [0], O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw UsageError(Failure(cannot: "read", path).message) }
         defer { close(descriptor) }
         return Bytes(try readInput(descriptor, named: path))
     }
@@ -177,9 +201,14 @@ struct Arguments {
 
     func text(_ name: String) throws(UsageError) -> String? {
         guard let value = values[name] else { return nil }
-        guard let text = value.utf8String, !text.isEmpty else { throw UsageError("\(name) takes a name") }
+        guard let text = value.utf8String else { throw UsageError("\(name) takes a name") }
         return text
     }
+}
+
+extension UsageError {
+    /// An empty value usually comes from an unset variable, so it never selects a default.
+    static func emptyValue(of name: String) -> UsageError { UsageError("\(name) is empty", hint: "give it a value, or leave it out") }
 }
 
 extension Wire.Consistency {
@@ -219,13 +248,14 @@ extension Grammar.Connection {
 
     /// Takes over one of the connection's options; false when `name` is none of them.
     mutating func read(_ name: String, _ value: String) throws(UsageError) -> Bool {
+        guard !value.isEmpty else { throw .emptyValue(of: name) }
         switch name {
         case "--endpoints":
             let list = try EndpointList(value, of: name)
             (endpoints, needsTLS) = (list.endpoints, list.needsTLS)
         case "--timeout":
             guard let interval = Durations.parse(value) else {
-                throw UsageError("--timeout takes a duration such as 5s or 500ms, not '\(value)'")
+                throw UsageError("--timeout takes a duration such as 5s or 500ms, not '\(value)'", hint: Durations.hint(for: value))
             }
             timeout = interval
         case "--output":

@@ -28,6 +28,8 @@ package struct Grammar: Sendable {
         package var mayReadPassword = true
         /// `--etcdctl-endpoints`
         var takesEtcdctlEndpoints = false
+        /// `--keep-going`: a script continues after a line has failed.
+        var keepsGoing = false
     }
 
     enum Command: Equatable, Sendable {
@@ -131,7 +133,7 @@ package struct Grammar: Sendable {
             try arguments.expect(0...0)
             guard let text = try arguments.text("--since") else { return .request(.events(within: nil)) }
             guard let span = Durations.parse(text, hours: 365 * 24) else {
-                throw UsageError("--since takes a duration such as 10m, not '\(text)'")
+                throw UsageError("--since takes a duration such as 10m, not '\(text)'", hint: Durations.hint(for: text))
             }
             return .request(.events(within: span))
         case "connect":
@@ -172,9 +174,8 @@ package struct Grammar: Sendable {
             return try keys(arguments)
         case "if":
             return .transaction(Transaction(if: [try Conditions.read(arguments)], []))
-        case "del" where arguments.flags.contains("--prefix"):
-            try arguments.expect(1...1)
-            return .operation(.deleteRange(.prefix(arguments.words[0])))
+        case "del" where arguments.flags.contains("--prefix") || arguments.flags.contains(AllKeys.flag):
+            return .operation(.deleteRange(.prefix(try arguments.prefixToChange())))
         case "del" where arguments.words.count > 1:
             // redis-cli would delete these keys, and etcdctl the range between them.
             throw UsageError("del takes one key", hint: "for several, use del --prefix PREFIX, or transaction 'del a; del b'")
@@ -190,8 +191,8 @@ package struct Grammar: Sendable {
         case "lease", "leases":
             return try LeaseOrder.request(arguments)
         case "append":
-            try arguments.expect(2...2)
-            let (key, addition) = (try Self.key(arguments.words[0]), try arguments.value(at: 1))
+            let addition = try arguments.value()
+            let key = try Self.key(arguments.words[0])
             guard arguments.flags.contains("--item") else { return .operation(.append(key: key, suffix: addition)) }
             return .operation(.appendItem(key: key, item: try Self.items([addition])[0]))
         case "request_log":
@@ -255,9 +256,10 @@ package struct Grammar: Sendable {
 
     private func set(_ arguments: Arguments) throws(UsageError) -> Request {
         let isList = arguments.flags.contains("--list")
-        try arguments.expect(isList ? 1...Int.max : 2...2)
+        if isList, arguments.values["--file"] != nil { throw UsageError("set: --list and --file are mutually exclusive") }
+        try arguments.expect(1...Int.max)
         let key = try Self.key(arguments.words[0])
-        let value: Value = isList ? .list(ItemList(try Self.items(arguments.words.dropFirst()))) : .data(try arguments.value(at: 1))
+        let value: Value = isList ? .list(ItemList(try Self.items(arguments.words.dropFirst()))) : .data(try arguments.value())
         let isNew = arguments.flags.contains("--if-absent")
         let revision = try arguments.number("--if-revision", from: 0)
         if isNew, revision != nil { throw UsageError("set: --if-absent and --if-revision are mutually exclusive") }
@@ -283,7 +285,7 @@ package struct Grammar: Sendable {
         var change = HistoryChange()
         if let age = try arguments.text("--age") {
             guard let interval = ["0", "off", "none"].contains(age.lowercased()) ? .zero : Durations.parse(age, hours: 366 * 24) else {
-                throw UsageError("--age takes a duration such as 10m or 7d, up to 366d, not '\(age)'")
+                throw UsageError("--age takes a duration such as 10m or 7d, up to 366d, not '\(age)'", hint: Durations.hint(for: age))
             }
             change.ageMs = interval.milliseconds
         }

@@ -57,4 +57,18 @@ extension ParsableCommand {
             throw UsageError(message(for: error), hint: "try: \(name) --help")
         }
     }
+
+    /// Refuses an option with an empty value in words that `read` has accepted.
+    static func refuseEmptyValues(in words: [String]) throws(UsageError) {
+        for (index, word) in words.prefix(while: { $0 != "--" }).enumerated() where word.hasPrefix("--") {
+            if let equals = word.firstIndex(of: "=") {
+                if word[equals...] == "=" { throw .emptyValue(of: String(word[..<equals])) }
+            } else if words.dropFirst(index + 1).first == "" {
+                // After a flag, the empty word is an argument of its own. Only an option accepts `=`.
+                var joined = words
+                joined.replaceSubrange(index...index + 1, with: [word + "=value"])
+                if (try? parseAsRoot(joined)) != nil { throw .emptyValue(of: word) }
+            }
+        }
+    }
 }

@@ -40,7 +40,9 @@ enum LeaseOrder: Equatable, Sendable {
 
     static func timeToLive(_ word: Bytes, _ place: String) throws(UsageError) -> Interval {
         guard let ttl = Durations.parse(word.utf8String ?? "", hours: 365 * 24), Lease.timesToLive.contains(ttl.milliseconds) else {
-            throw UsageError("\(place) takes a time to live from 1s to 365d, like 30s or 12h, not '\(word)'")
+            throw UsageError(
+                "\(place) takes a time to live from 1s to 365d, like 30s or 12h, not '\(word)'",
+                hint: Durations.hint(for: word.utf8String ?? ""))
         }
         return ttl
     }

@@ -64,7 +64,7 @@ package struct Program: Sendable {
         var flags: Set<String> = []
         while let word = rest.first, word.hasPrefix("-") {
             if try connection.takeOption(from: &rest) { continue }
-            guard ["--help", "-h", "--version", "--"].contains(word.lowercased()) else { throw unknownOption(word) }
+            guard ["--help", "-h", "--version", "--", Prompt.keepGoing].contains(word.lowercased()) else { throw unknownOption(word) }
             flags.insert(rest.removeFirst().lowercased())
         }
         for place in 0..<rest.startIndex { _ = try Grammar.utf8(words[place], "argument \(place + 1)") }
@@ -76,7 +76,9 @@ package struct Program: Sendable {
         }
         if flags.contains("-h"), names.last == "-p" || names.first?.contains(".") == true { throw unknownOption("-p") }
         if flags.contains("--help") || flags.contains("-h") { return .print(try help(about: names.first)) }
+        connection.keepsGoing = flags.contains(Prompt.keepGoing)
         guard !command.isEmpty else { return .prompt(connection) }
+        guard !connection.keepsGoing else { throw UsageError("\(Prompt.keepGoing) is for a script on standard input, not for one command") }
         let count = names == ["lab", "report"] ? 2 : 1
         let tool = names.prefix(count).joined(separator: " ")
         if tools[tool] != nil {
@@ -90,7 +92,7 @@ package struct Program: Sendable {
     }
 
     private func unknownOption(_ name: String) -> UsageError {
-        let known = Arguments.connectionOptions.map(\.name) + ["--help", "--version"]
+        let known = Arguments.connectionOptions.map(\.name) + ["--help", "--version", Prompt.keepGoing]
         let bare = String(name.prefix { $0 != "=" })
         if ["-p", "-u", "--host", "--port"].contains(bare) { return UsageError("give the address with --endpoints HOST:PORT") }
         let near = Nearest.to(bare, among: known).map { "did you mean: \($0)" }
@@ -131,6 +133,7 @@ package struct Program: Sendable {
         if let failure = try signIn(&connection) { return failure }
         var prompt = Prompt(client: try client(connection, waitsForRateLimit: true), style: connection.output == .json ? .json : .prompt)
         prompt.hint = etcdctl.hint(for: connection)
+        prompt.keepsGoing = connection.keepsGoing
         prompt.connect = { [connection] list throws(UsageError) in
             var next = connection
             (next.endpoints, next.needsTLS, next.token) = (list.endpoints, list.needsTLS, nil)
@@ -190,7 +193,8 @@ package struct Program: Sendable {
     }
 
     private func environmentEndpoints() throws(UsageError) -> EndpointList? {
-        guard let text = environment(Self.environmentVariable), !text.isEmpty else { return nil }
+        guard let text = environment(Self.environmentVariable) else { return nil }
+        guard !text.isEmpty else { throw .emptyValue(of: Self.environmentVariable) }
         return try EndpointList(text, of: Self.environmentVariable)
     }
 
@@ -311,7 +315,9 @@ extension Tool {
             let name = words[place].prefix { $0 != "=" }
             words[place] = name.lowercased() + words[place].dropFirst(name.count)
         }
-        guard let arguments = try read(rearranged(words)) else { return Printed(lines: help) }
+        words = rearranged(words)
+        guard let arguments = try read(words) else { return Printed(lines: help) }
+        try refuseEmptyValues(in: words)
         try program.etcdctl.resolve(&connection)
         if !arguments.signsInItself, let failure = try program.signIn(&connection) { return failure }
         return try StatusLine.during(showsActivity ? configuration.commandName : nil) { () throws(UsageError) in

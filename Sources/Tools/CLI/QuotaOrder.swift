@@ -13,7 +13,7 @@ enum QuotaOrder: Equatable, Sendable {
 
     static let reference = CommandReference(
         name: "quota", chapter: .cluster,
-        synopsis: ["set PREFIX [--bytes SIZE] [--keys N] [--requests N] [--each]", "list", "remove PREFIX"],
+        synopsis: ["set PREFIX|--all [--bytes SIZE] [--keys N] [--requests N] [--each]", "list", "remove PREFIX|--all"],
         summary: "limit the size or the rate of a prefix",
         details: [
             "A write that would exceed a quota fails with an error that names the prefix. No size limits deletions.",
@@ -24,24 +24,25 @@ enum QuotaOrder: Equatable, Sendable {
             .init(name: "--keys", value: "N", meaning: "most keys"),
             .init(name: "--requests", value: "N", meaning: "most reads and writes a second, at each member"),
             .init(name: "--each", value: nil, meaning: "limit each folder below PREFIX separately, including future ones"),
+            .init(name: AllKeys.flag, value: nil, meaning: "in place of PREFIX: the one quota that covers every key"),
         ], arguments: [.quotaAction, .key])
 
     init(_ arguments: Arguments) throws(UsageError) {
         switch (arguments.words.first?.keyword, arguments.words.count) {
-        case ("set", 2):
+        case ("set", 1...2):
             self = .set(try Self.quota(arguments))
             return
         case ("list", 1): self = .list
-        case ("remove", 2): self = .remove(arguments.words[1])
+        case ("remove", 1...2): self = .remove(try arguments.prefixToChange(after: 1))
         default: throw Grammar.wrongCount("quota", "expected set PREFIX, list or remove PREFIX")
         }
-        guard arguments.values.isEmpty, arguments.flags.isEmpty else {
+        guard arguments.values.isEmpty, !arguments.flags.contains("--each") else {
             throw UsageError("--bytes, --keys, --requests and --each are for quota set")
         }
     }
 
     private static func quota(_ arguments: Arguments) throws(UsageError) -> PrefixQuota {
-        var quota = PrefixQuota(arguments.words[1], isForEach: arguments.flags.contains("--each"))
+        var quota = PrefixQuota(try arguments.prefixToChange(after: 1), isForEach: arguments.flags.contains("--each"))
         quota.keys = try arguments.number("--keys", from: 0).map { Int(clamping: $0) }
         quota.requests = try arguments.number("--requests", from: 1).map { Int(clamping: $0) }
         if let text = arguments.values["--bytes"] {
@@ -69,11 +70,14 @@ extension Runner {
                 ? Printed(line: JSONText.of([("quotas", uses)]).text) : Printed(lines: uses.isEmpty ? ["no quotas"] : uses.lines)
         case .set(let quota): return try await set(quota)
         case .remove(let prefix):
-            guard try await client.quotas().contains(where: { $0.quota.prefix == prefix }) else {
+            let uses = try await client.quotas()
+            guard uses.contains(where: { $0.quota.prefix == prefix }) else {
                 return Printed(errors: "no quota is set for \(Quoting.word(prefix)); see swiftwater quota list\n", code: .noSuchKey)
             }
             try await client.setQuota(PrefixQuota(prefix))
-            return Printed(line: style == .json ? "{}" : "OK")
+            var printed = Printed(line: style == .json ? "{}" : "OK")
+            if prefix.isEmpty, uses.count > 1 { printed.errors = "removed the quota on all keys; the quotas of other prefixes remain\n" }
+            return printed
         }
     }
 

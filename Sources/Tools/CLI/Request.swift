@@ -45,6 +45,14 @@ enum Request: Equatable, Sendable {
     case watch(WatchOrder)
     case lab(LabOrder)
 
+    /// Whether exit code 1 means that a key is missing, rather than that a condition failed.
+    var reportsMissingKeys: Bool {
+        switch self {
+        case .operation, .read, .rawValue, .values, .exists: true
+        default: false
+        }
+    }
+
     /// What a terminal shows while the answer is late; nil for requests that are meant to last.
     var activity: String? {
         switch self {

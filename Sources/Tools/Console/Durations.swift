@@ -8,6 +8,7 @@ package enum Durations {
 
     /// A bare number is seconds, and units combine as in `1m30s`. Nil for anything else, for zero, and for more than `hours`.
     package static func parse(_ text: String, hours: Double = 24) -> Interval? {
+        guard hint(for: text) == nil else { return nil }
         func isDigit(_ character: Character) -> Bool { character.isASCII && (character.isNumber || character == ".") }
         var rest = (text.allSatisfy(isDigit) ? text + "s" : text.lowercased())[...]
         var nanoseconds = 0.0
@@ -20,6 +21,11 @@ package enum Durations {
         }
         guard nanoseconds >= 1, nanoseconds <= hours * 3600e9 else { return nil }
         return Interval(nanoseconds: UInt64(nanoseconds))
+    }
+
+    /// Why `parse` refuses a text that looks like a duration.
+    package static func hint(for text: String) -> String? {
+        text.split(whereSeparator: \.isNumber).contains("M") ? "M could mean months or minutes: write m for minutes, or d for days" : nil
     }
 
     /// Three significant digits and a unit: `0.42 ms`, `12.3 ms`, `1.20 s`.

@@ -57,7 +57,8 @@ struct SimulateArguments: ParsableCommand {
         recipe.groups = try groups()
         if let duration {
             guard let storm = Durations.parse(duration) else {
-                throw UsageError("--duration takes a length of time like 120s or 2m, not '\(duration)'")
+                throw UsageError(
+                    "--duration takes a length of time like 120s or 2m, not '\(duration)'", hint: Durations.hint(for: duration))
             }
             recipe.storm = storm
         }

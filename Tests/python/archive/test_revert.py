@@ -241,7 +241,7 @@ def test_a_dry_run_finds_what_the_cluster_would_refuse(archiving):
     for i in range(10):
         keys.put(b"junk/%d" % i, bytes(1 << 20))
     check_refusal("quota")
-    assert "reverted 12 keys" in cluster.cli("revert", "", "--to", str(revision), "--from", archiving.url, "--yes")
+    assert "reverted 12 keys" in cluster.cli("revert", "--all", "--to", str(revision), "--from", archiving.url, "--yes")
     keys.put(b"a/1", b"new")
     keys.put(b"b/1", b"new")
     for user in ("root", "ann"):

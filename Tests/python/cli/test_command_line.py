@@ -39,17 +39,17 @@ def test_a_prefix_is_deleted_in_one_revision(shared):
 def test_binary_values_go_in_and_come_out_unchanged(shared):
     value = bytes(range(256)) * 1000 + b"\r\n\n"
     (shared.directory / "value").write_bytes(value)
-    ask(shared, "set", "k", "@value")
-    ask(shared, "append", "k", "-", given=value)
+    ask(shared, "set", "k", "--file", "value")
+    ask(shared, "append", "k", "--file", "-", given=value)
     equal(ask(shared, "get", "--raw", "k").stdout, value * 2)
-    ask(shared, "set", "k", "-")
+    ask(shared, "set", "--file=-", "k")
     equal(ask(shared, "get", "k", "--raw").stdout, b"")
     equal(ask(shared, "get", "--raw", "missing", code=1).stdout, b"")
 
 
 def test_a_value_that_cannot_be_read_whole_is_not_stored(shared):
-    for source in ["@missing", "@.", "@/dev/zero"]:
-        ask(shared, "set", "unread", source, code=64)
+    for source in ["missing", ".", "/dev/zero"]:
+        ask(shared, "set", "unread", "--file", source, code=64)
     ask(shared, "get", "unread", code=1)
 
 

@@ -37,7 +37,7 @@ class Scene:
         for name in "loose", "shut":
             (cluster.directory / f"{name}.jsonl").write_text(json.dumps({"key": f"{name}/a", "value": "imported"}))
         if situation == FULL:
-            cluster.cli("set", "filler", "-", input="x" * ((1 << 20) + 10_000))
+            cluster.cli("set", "filler", "--file", "-", input="x" * ((1 << 20) + 10_000))
         for line in re.split("; |\n", USERS):
             cluster.cli(*line.split(), input="secret\n")
         caller, up = "guest" if situation == NO_RIGHTS else "root", Up(cluster, 1).start()

@@ -61,7 +61,7 @@ def test_connect_switches_and_a_script_stops_where_it_cannot():
 @pytest.mark.cluster(members=1)
 def test_piped_input_is_a_password_only_if_one_is_needed(cluster):
     variables, record = {"ETCDCTL_ENDPOINTS": cluster[0].endpoint, "ETCDCTL_USER": "root"}, '{"key":"c","value":"3"}\n'
-    for words, text in [("", "set a 1\n"), ("transaction", "set b 2\n"), ("import --file -", record), ("set d -", "4\n"),
+    for words, text in [("", "set a 1\n"), ("transaction", "set b 2\n"), ("import --file -", record), ("set d --file -", "4\n"),
                         ("user add root", "secret\n"), ("user grant root root", ""), ("auth enable", "")]:
         cluster.cli(*words.split(), input=text, env=variables)
     equal(cluster.cli("keys", input="secret\n", env=variables).split(), list("abcd"))
@@ -74,7 +74,7 @@ def test_piped_input_is_a_password_only_if_one_is_needed(cluster):
 
 @pytest.mark.parametrize("form, finding", [
     ("{}\r\n", None), ("a {}", None), ("{} \n", "ends with"), ("\t{}", "starts with"), ("{}\u00a0", "ends with"),
-    ("{}\n# b", "line break")])
+    ("{}\n# b", "line break"), ("a\u00a0{}", "no-break space")])
 def test_stray_white_space_in_a_secret_is_reported(rig, form, finding):
     (rig.directory / "secret").write_text(form.format("s" * 40))
     listeners = ["--listen-client", f"http://{free_address()}", "--listen-peer", f"https://{free_address()}"]

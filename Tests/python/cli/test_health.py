@@ -79,7 +79,7 @@ def test_a_sign_in_without_a_quorum_ends_in_a_verdict():
 
 @pytest.mark.cluster(members=1, flags=["--quota", "1MiB"])
 def test_a_full_store_serves_what_its_verdict_says(cluster):
-    cluster.cli("set", "filler", "-", input="x" * ((1 << 20) + 10_000))
+    cluster.cli("set", "filler", "--file", "-", input="x" * ((1 << 20) + 10_000))
     assert "Reads and deletes work. Writes that grow the store fail" in cluster.cli("health")
     cluster.cli("set", "k", "v", status=2)
     cluster.cli("get", "filler")

@@ -69,11 +69,11 @@ def test_windows_files_work_and_values_stay_exact(cluster):
         for encoding in ENCODINGS:
             run(cluster, *words, given=windows(f"set a {value}\n\nappend a !", encoding))
             assert cluster.cli("del", "a") == value + "!\n"
-        run(cluster, *words, given=b"set \xfe \xe9\n")
+        run(cluster, *words, given=rb"set $'\xfe' $'\xe9'")
         assert run(cluster, "del", b"\xfe").stdout == b"\xe9\n"
         assert b"line 2" in run(cluster, *words, given=windows("ping\nset a 12", "utf-16-le")[:-1], status=64).stderr
         run(cluster, "get", "a", status=1)
-    run(cluster, "set", "file", "-", given=windows("x\n", "utf-8"))
+    run(cluster, "set", "file", "--file", "-", given=windows("x\n", "utf-8"))
     assert run(cluster, "get", "--raw", "file").stdout == windows("x\n", "utf-8")
 
 
@@ -92,7 +92,7 @@ def test_pasted_json_is_stored_as_typed_or_refused(cluster):
             run(cluster, *words, given=f"set j {value} --ttl 600\n".encode())
             assert cluster.cli("del", "j") == value + "\n"
     for value in ['{"a":"x"', "{'a':'x'}", '{a:"x"}', '"{"a":"x"}"', 'v={"a":1}', '{"a":1}x', "{", r"C:\Users\ann"]:
-        assert run(cluster, given=f"set j {value}\nget j\n".encode(), status=64).stdout == b"(nil)\n", value
+        assert run(cluster, "--keep-going", given=f"set j {value}\nget j\n".encode(), status=64).stdout == b"(nil)\n", value
     assert run(cluster, given=rb"set j $'\101\033'; get j").stdout == b"OK\n$'A\\x1b'\n"
 
 
@@ -117,7 +117,7 @@ def test_whatever_shlex_quotes_is_stored_exactly(cluster, words):
 def test_only_a_quoted_value_spans_lines(cluster):
     script = "set a 'x\ny'\nset b it's\nset c it's\nset d 'open\nset e 'z'\nset f \"[it\"\\'s]\nset g 'x\ny'"
     for given in (script.encode(), windows(script, "utf-16-le")):
-        errors = run(cluster, given=given, status=64).stderr.splitlines()
+        errors = run(cluster, "--keep-going", given=given, status=64).stderr.splitlines()
         assert [error[:6] for error in errors] == [b"line 3", b"line 4", b"line 5"]
         assert stored(cluster) == {"a": "x\ny", "e": "z", "f": "[it's]", "g": "x\ny"}
 

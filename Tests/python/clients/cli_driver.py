@@ -35,7 +35,7 @@ def arguments(command):
         case "get":
             return ["get", command["key"]]
         case "set" | "append" as op:
-            return [op, command["key"], "-"]
+            return [op, command["key"], "--file", "-"]
         case "watch":
             return ["watch", command["prefix"], "--from", str(command["from"])]
         case "observe":

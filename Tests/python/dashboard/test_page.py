@@ -94,6 +94,9 @@ def test_the_console_runs_each_command(page, members):
     page.page.get_by_role("button", name="Remove ping").last.click()
     equal(page.page.locator("#queue li").count(), len(commands))
     page.page.click("#submit")
+    page.until(lambda: page.text("#queue-note") == "2 waiting." and page.page.is_enabled("#submit"), "the queue stops at the failure")
+    equal(page.page.locator("#queue pre").count(), len(commands) - 2)
+    page.page.click("#submit")
     page.until(lambda: page.page.locator("#queue pre").count() == len(commands), "each has its answer")
     answers = page.page.locator("#queue pre").all_text_contents()
     for (command, *_, wanted), answer in zip(commands, answers, strict=True):

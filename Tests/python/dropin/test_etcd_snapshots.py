@@ -122,7 +122,7 @@ def test_passwords_and_permissions_work_in_etcd(etcd):
     for line in ["put a 1", "user add root:secret", "user grant-role root root", "user add ann:pässword", "user add tenant --no-password",
                  f"user add long:{'x' * 73}", "role add app", "role grant-permission app write --prefix app/", "user grant-role ann app"]:
         member.ctl(*line.split())
-    cli(member, "role", "grant", "app", "read", "--prefix", "")
+    cli(member, "role", "grant", "app", "read", "--all")
     member.ctl("auth", "enable")
     member.ctl(f"--user=long:{'x' * 73}", "user", "get", "long")
     assert "authentication failed" in member.try_ctl(f"--user=long:{'x' * 72}y", "user", "get", "long").stderr

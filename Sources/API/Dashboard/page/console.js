@@ -131,7 +131,9 @@ export class ConsoleView {
             : await this.api.kv(kind.api ?? item.command, kind.body(item.given), item.member);
           this.succeed(item, answer);
         } catch (error) {
+          // Later commands may depend on this one, so they stay in the queue.
           this.fail(item, error);
+          break;
         }
         done();
       }

@@ -28,6 +28,7 @@ struct Etcdctl {
     func resolve(_ connection: inout Grammar.Connection) throws(UsageError) {
         guard connection.takesEtcdctlEndpoints else { return }
         guard connection.endpoints == nil else { throw UsageError("use --endpoints or \(Self.flag), not both") }
+        guard program.environment("ETCDCTL_ENDPOINTS") != "" else { throw .emptyValue(of: "ETCDCTL_ENDPOINTS") }
         let list = try endpoints()
         (connection.endpoints, connection.needsTLS, connection.takesEtcdctlEndpoints) = (list.endpoints, list.needsTLS, false)
     }

@@ -3,6 +3,7 @@ import Base
 import Client
 import Console
 import Keyspace
+import TLS
 import Wire
 
 /// `swiftwater auth …`
@@ -44,7 +45,7 @@ struct UserArguments: Tool {
               swiftwater user delete NAME
               swiftwater user list
 
-            Prompts for the password, or reads it from standard input. Passwords must be UTF-8.
+            Prompts for the password, or reads it from standard input. Passwords must be UTF-8, without invisible characters.
             Without authentication, limit takes the name of a client as top shows it.
             """)
 
@@ -61,6 +62,12 @@ struct UserArguments: Tool {
         guard names.count == count else {
             throw UsageError(
                 "user \(action) takes \(["no name", "a user", "a user and a role"][count])", hint: "try: swiftwater user --help")
+        }
+        // Names in certificates often have colons. The message omits the name, which may include a password.
+        if action == .add, !noPassword, names[0].contains(":") {
+            throw UsageError(
+                "user add takes a name, not NAME:PASSWORD",
+                hint: "type the password when asked, or pipe it in; for a name with a colon, pass --no-password, then run user passwd")
         }
         guard let bytes = Sizes.parse(bytes) else { throw UsageError("--bytes takes a size like 10MiB, not '\(bytes)'") }
         let names = names.map(Bytes.init(utf8:))
@@ -80,7 +87,12 @@ struct UserArguments: Tool {
     }
 
     private func newPassword() throws(UsageError) -> Bytes {
-        noPassword ? Bytes() : Bytes(utf8: try readPassword(of: names[0], isNew: true))
+        guard !noPassword else { return Bytes() }
+        let password = Bytes(utf8: try readPassword(of: names[0], isNew: true))
+        if let character = invisibleCharacter(in: password) {
+            throw UsageError("the new password contains \(character)", hint: "it may come from a web page or a document; type it again")
+        }
+        return password
     }
 }
 
@@ -96,15 +108,16 @@ struct RoleArguments: Tool {
               swiftwater role delete NAME
               swiftwater role list
 
-            KEYS is one KEY, a range START END (excluding END), --prefix PREFIX, or --from START.
+            KEYS is one KEY, a range START END (excluding END), --prefix PREFIX, --from START, or --all.
             """)
 
     enum Action: String, Subcommand { case add, grant, revoke, delete, list }
 
     @Argument(help: "Subcommand.") var action: Action
     @Argument(help: "Role name, access type and keys.") var words: [String] = []
-    @Option(help: "All keys with this prefix; '' matches every key.") var prefix: String?
+    @Option(help: "All keys with this prefix.") var prefix: String?
     @Option(help: ArgumentHelp("All keys greater than or equal to this one.", valueName: "start")) var from: String?
+    @Flag(help: "Every key. With revoke, only the permission that was granted with --all.") var all = false
     @Flag(help: "Allow membership, leadership and history changes. With read access to all keys, also backups and the log.")
     var administer = false
 
@@ -120,6 +133,11 @@ struct RoleArguments: Tool {
         return words
     }
 
+    func validate() throws {
+        let starts = words.dropFirst(action == .grant ? 2 : 1).prefix(1) + [prefix, from].compactMap { $0 }
+        try AllKeys.check(starts.map(Bytes.init(utf8:)), all: all)
+    }
+
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         if action == .list, words.isEmpty { return try program.describe(all: true, before) { $0.roles } }
         guard let name = words.first, let change = change(words.dropFirst()) else {
@@ -129,7 +147,7 @@ struct RoleArguments: Tool {
     }
 
     private func change(_ rest: ArraySlice<String>) -> AuthChange.OfRole? {
-        let namesNoKeys = rest.isEmpty && prefix == nil && from == nil
+        let namesNoKeys = rest.isEmpty && prefix == nil && from == nil && !all
         switch (action, administer) {
         case (.add, false) where namesNoKeys: return .add
         case (.delete, false) where namesNoKeys: return .delete
@@ -149,7 +167,7 @@ struct RoleArguments: Tool {
         // On the wire an empty end means one key.
         case (2, nil, nil) where !keys[1].isEmpty: .span(from: keys[0], before: keys[1])
         // All keys, as etcdctl names them.
-        case (0, "", nil), (0, nil, ""): .span(from: [0], before: nil)
+        case (0, nil, nil) where all: .span(from: [0], before: nil)
         case (0, let prefix?, nil): .prefix(Bytes(utf8: prefix))
         case (0, nil, let start?): .span(from: Bytes(utf8: start), before: nil)
         default: nil

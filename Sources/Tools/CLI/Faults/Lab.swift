@@ -32,7 +32,7 @@ struct Lab: Sendable {
     static func connection(
         _ connection: Grammar.Connection, for request: Request, _ fromEnvironment: String?
     ) throws(UsageError) -> Grammar.Connection {
-        guard case .lab = request, connection.endpoints == nil, fromEnvironment?.isEmpty != false,
+        guard case .lab = request, connection.endpoints == nil, fromEnvironment == nil,
             let stored = try Up.stored(in: UpPlan.defaultDirectory)
         else { return connection }
         var connection = connection

@@ -70,8 +70,8 @@ extension CommandReference {
     static let impliedPrefix = Option(name: "--prefix", value: nil, meaning: "optional: the argument is always a prefix")
     private static let limit = Option(name: "--limit", value: "N", meaning: "list at most N keys")
 
-    private static let valueSources =
-        "From a shell, V may be - for standard input or @FILE for a file, stored byte for byte. After --, V is literal."
+    private static let valueSources = "From a shell, put -- before K if V may be - or start with @ or --."
+    private static let file = Option(name: "--file", value: "PATH", meaning: "in place of V: a file's exact bytes; - for standard input")
 
     /// In the order of the help.
     static let all: [CommandReference] =
@@ -110,7 +110,7 @@ extension CommandReference {
                 valueSources,
             ],
             options: [
-                Option(name: "--list", value: nil, meaning: "store a list of zero or more strings"),
+                Option(name: "--list", value: nil, meaning: "store a list of zero or more strings"), file,
                 Option(name: "--if-absent", value: nil, meaning: "write only if the key does not exist"),
                 Option(
                     name: "--if-revision", value: "N",
@@ -119,12 +119,12 @@ extension CommandReference {
             arguments: [.key, .value],
             examples: [
                 ("set greeting hello", "OK"), ("set --list pets cat dog", "OK"), ("set lock me --if-absent --ttl 30s", "OK"),
-                ("set logo @logo.png", "OK"),
+                ("set logo --file logo.png", "OK"),
             ]),
         CommandReference(
             name: "append", chapter: .keys, synopsis: ["K V", "--item K V"], summary: "append to a value or a list",
             details: ["Creates the key when it is missing.", valueSources],
-            options: [Option(name: "--item", value: nil, meaning: "append V as a list item")],
+            options: [Option(name: "--item", value: nil, meaning: "append V as a list item"), file],
             arguments: [.key, .value],
             examples: [("append greeting ', world'", "OK"), ("append --item pets mouse", "OK")]),
         CommandReference(
@@ -132,9 +132,13 @@ extension CommandReference {
             summary: "print a value's length in bytes, or a list's in items",
             details: ["A missing key has length 0."], options: [consistency, past], arguments: [.key], examples: [("strln greeting", "12")]),
         CommandReference(
-            name: "del", aliases: ["delete"], chapter: .keys, synopsis: ["K"], summary: "delete a key and print its value",
-            details: ["A missing key prints nothing and exits with 1.", "An empty prefix matches every key."],
-            options: [Option(name: "--prefix", value: nil, meaning: "atomically delete every key that starts with K, and print the count")],
+            name: "del", aliases: ["delete"], chapter: .keys, synopsis: ["K", "--prefix K", "--all"],
+            summary: "delete a key and print its value",
+            details: ["A missing key prints nothing and exits with 1."],
+            options: [
+                Option(name: "--prefix", value: nil, meaning: "atomically delete every key that starts with K, and print the count"),
+                Option(name: AllKeys.flag, value: nil, meaning: "atomically delete every key, and print the count"),
+            ],
             arguments: [.key], examples: [("del greeting", "hello, world"), ("del --prefix user/", "2")]),
         CommandReference(
             name: "keys", chapter: .keys, synopsis: ["[PREFIX]"], summary: "list keys that start with PREFIX, in byte order",
@@ -178,7 +182,7 @@ extension CommandReference {
             details: [
                 "Compares a key's value, revision (last change), created (first revision) or version (number of writes)",
                 "using =, !=, < or >. A missing key has no value, and 0 for the rest. Also: if exists K.",
-                "On its own, exits with 0 if the condition holds and 1 otherwise.",
+                "On its own, exits with 0 if the condition holds. Otherwise it exits with 1, and a script stops.",
             ],
             options: [
                 Option(name: "--prefix", value: nil, meaning: "test every key that starts with K"),

@@ -16,7 +16,7 @@ struct Help: Sendable {
             "swiftwater is the command-line client for Swiftwater, a replicated key/value store.",
             "",
             "  swiftwater [OPTIONS] COMMAND …    run one command",
-            "  swiftwater [OPTIONS]              open a prompt",
+            "  swiftwater [OPTIONS]              open a prompt, or run a script from standard input",
             "",
             "To get started, run a cluster and use it from another terminal:",
             "  swiftwater up",
@@ -63,7 +63,8 @@ struct Help: Sendable {
     }
 
     private static let globalOptions: [(String, String)] =
-        table(Arguments.connectionOptions) + [("--version", "print the version"), ("--help", "print this help")]
+        table(Arguments.connectionOptions) + [(Prompt.keepGoing, "continue a script after a line fails")]
+        + [("--version", "print the version"), ("--help", "print this help")]
 
     private static func table(_ options: [CommandReference.Option]) -> [(String, String)] {
         options.map { option in (option.value.map { "\(option.name) \($0)" } ?? option.name, option.meaning) }

@@ -1,3 +1,4 @@
+import Base
 import Console
 import Glibc
 
@@ -29,9 +30,10 @@ struct HistoryFile: Sendable {
         return Array(lines.suffix(Self.limit))
     }
 
-    /// Adds a line, unless it is blank or begins with a blank (as in many shells: not to be kept).
+    /// Adds a line, unless it is blank, begins with a blank (as in many shells: not to be kept), or has a password.
     func append(_ line: String) {
-        guard Self.isWorthKeeping(line) else { return }
+        let words = line.split(whereSeparator: \.isWhitespace).map { Bytes($0.utf8) }
+        guard Self.isWorthKeeping(line), PasswordArguments.find(in: words).isEmpty else { return }
         write([line], to: path, flags: O_APPEND)
     }
 

@@ -20,6 +20,9 @@ struct Prompt: Sendable {
     var connect: @Sendable (EndpointList) throws(UsageError) -> Client = { Client(endpoints: $0.endpoints) }
     /// Shown if no member answers at the start.
     var hint: String?
+    /// Whether a script continues after a failure.
+    var keepsGoing = false
+    static let keepGoing = "--keep-going"
     let grammar = Grammar(.prompt)
     /// The command under way, for Ctrl-C.
     private static let current = Mutex<Task<Printed, Never>?>(nil)
@@ -30,7 +33,7 @@ struct Prompt: Sendable {
         member = Current(Runner(client: client, style: style, write: write))
     }
 
-    /// Until Ctrl-D or `exit`. On a terminal it ends with 0; lines from a pipe end with the worst that happened.
+    /// Until Ctrl-D or `exit`. On a terminal it ends with 0; a script stops at its first failure, and ends with the highest exit code.
     func run() -> ExitCode {
         guard isatty(STDIN_FILENO) == 1, isatty(STDOUT_FILENO) == 1 else {
             // A status names the other members, so the script outlives the one it was given. Each command reports its own failure.
@@ -48,9 +51,10 @@ struct Prompt: Sendable {
         let interrupts = Interrupts([SIGINT]) { _ in Self.current.withLock { $0 }?.cancel() }
         defer { interrupts.end() }
         show(interruptibly { await greeting() })
-        return converse(editor, isTerminal: true) { line in
+        return converse(editor, isTerminal: true) { line, isUnderstood in
             editor.remember(line)
-            history?.append(line)
+            // A refused line may be `login ann secret`, or a password alone.
+            if isUnderstood { history?.append(line) }
         }
     }
 
@@ -80,10 +84,12 @@ struct Prompt: Sendable {
     }
 
     func converse(
-        _ source: some LineSource, isTerminal: Bool, remember: (String) -> Void = { _ in }
+        _ source: some LineSource, isTerminal: Bool, remember: (String, _ isUnderstood: Bool) -> Void = { _, _ in }
     ) -> ExitCode {
         var worst = ExitCode.done
         var reader = CommandReader(source)
+        // Somebody who types is at a prompt, even if the output goes to a pipe.
+        let isScript = isatty(STDIN_FILENO) != 1
         while true {
             switch reader.next() {
             case .unreadable(let error):
@@ -95,26 +101,36 @@ struct Prompt: Sendable {
             case .interrupted:
                 continue
             case .line(let line):
+                let step = understand(line)
                 // The history holds single lines, and JSON means the same on one.
                 if isTerminal, let text = String(validating: line.map { $0 == 10 ? 32 : $0 }, as: UTF8.self),
                     HistoryFile.isWorthKeeping(text)
                 {
-                    remember(text)
+                    remember(text, !step.isRefusal)
                 }
-                let printed: Printed
-                switch understand(line) {
+                var printed: Printed
+                switch step {
                 case .leave: return isTerminal ? .done : worst
                 case .show(let answer): printed = answer
                 case .connect(let list):
                     printed = switchMember(to: list)
                 case .ask(let request): printed = StatusLine.during(request.activity) { interruptibly { await runner.run(request) } }
                 }
+                let reason = isScript && step.hasFailed(with: printed.code) ? reasonToStop(at: line) : nil
+                if let reason, !printed.errors.hasPrefix(#"{""#) { printed.errors += "the script stops here: \(reason)\n" }
                 show(printed, line: isTerminal ? nil : reader.lineNumber)
                 worst = max(worst, printed.code)
-                // The rest of the script is meant for the other member.
-                if !isTerminal, printed.code != .done, Self.isConnect(line) { return worst }
+                // A later line may delete a value that could not be written out.
+                if reason != nil || isScript && outputFailure != nil { return worst }
             }
         }
+    }
+
+    /// Why a script ends after this line has failed; nil if it continues.
+    private func reasonToStop(at line: [UInt8]) -> String? {
+        if Self.isConnect(line) { return "the next lines are meant for the other member" }
+        if ShellWords.endsInDoubleQuotes(line) { return "a value of several lines needs single quotes" }
+        return keepsGoing ? nil : "to continue after a failure, pass \(Self.keepGoing)"
     }
 
     private static func isConnect(_ line: [UInt8]) -> Bool {
@@ -145,6 +161,14 @@ struct Prompt: Sendable {
         case ask(Request)
         case connect(EndpointList)
         case leave
+
+        var isRefusal: Bool { if case .show(let printed) = self { printed.code != .done } else { false } }
+
+        /// A missing key is an answer, not a failure.
+        func hasFailed(with code: ExitCode) -> Bool {
+            if case .ask(let request) = self, request.reportsMissingKeys, code == .noSuchKey { return false }
+            return code != .done
+        }
     }
 
     func understand(_ line: some Collection<UInt8>) -> Step {

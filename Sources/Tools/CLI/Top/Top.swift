@@ -35,7 +35,7 @@ struct TopArguments: Tool {
 
     private func view() throws(UsageError) -> TopView {
         guard let window = Durations.parse(window), (.seconds(1)...LoadReport.longest).contains(window) else {
-            throw UsageError("--window takes a duration from 1s to 15m, not '\(window)'")
+            throw UsageError("--window takes a duration from 1s to 15m, not '\(window)'", hint: Durations.hint(for: window))
         }
         var view = TopView(seconds: window.milliseconds / 1_000, limit: limit.map { $0 == 0 ? .max : Int(clamping: $0) })
         if let by {

@@ -8,7 +8,8 @@ import Base
 ///   of a line; a backslash outside of quotes keeps the character after it.
 /// - `$'…'` knows `\n`, `\t`, `\xNN`, `\uNNNN` and the rest of what bash knows: how any byte can be typed.
 /// - Unlike a shell, it keeps an unquoted JSON object or array as one word, exactly as typed. It refuses malformed JSON that would lose
-///   its quotes, and a Windows path that would lose its backslashes.
+///   its quotes, and a Windows path that would lose its backslashes. It also refuses words that are not UTF-8, an unquoted no-break
+///   space, and a comment after a command unless a blank follows its `#`.
 package struct ShellWords {
     /// What stands after a half-typed line: for completion.
     package struct Unfinished: Equatable {
@@ -32,7 +33,14 @@ package struct ShellWords {
         /// The text ends inside a JSON value.
         case openJSON(column: Int)
         case malformedJSON(column: Int)
+        /// As in `set note see #5`.
+        case ambiguousComment(column: Int)
+        case invisibleSpace(column: Int)
+        case invalidUTF8(column: Int)
     }
+
+    /// No-break and zero-width spaces, which come with text copied from web pages and documents.
+    private static let invisibleSpaces = ["\u{a0}", "\u{2007}", "\u{200b}", "\u{202f}", "\u{feff}"].map { Array($0.utf8) }
 
     private let line: [UInt8]
     private var offset = 0
@@ -43,14 +51,15 @@ package struct ShellWords {
     /// Unquoted brackets that are open in this word.
     private var openBrackets = 0
     private var statementStarts: [Int] = []
+    /// The first word that may not be what the user meant.
+    private var doubt: Failure?
 
     private init(_ line: [UInt8]) { self.line = line }
 
     /// The statements of a text, each a list of one or more words; empty ones are passed over.
     package static func statements(in text: some Collection<UInt8>) throws(Failure) -> [[Bytes]] {
         var lexer = ShellWords(Array(text))
-        try lexer.run()
-        lexer.endStatement()
+        try lexer.finish()
         return lexer.statements
     }
 
@@ -61,11 +70,10 @@ package struct ShellWords {
     /// The statements of a file, and the line on which each starts.
     package static func numberedStatements(in text: [UInt8]) throws(UsageError) -> (statements: [[Bytes]], lines: [Int]) {
         var lexer = ShellWords(text)
-        do { try lexer.run() } catch {
+        do { try lexer.finish() } catch {
             let lines = text.prefix(error.column).split(separator: 10, omittingEmptySubsequences: false)
             throw UsageError("line \(lines.count): \(error.message(column: lines.last?.count ?? 1))")
         }
-        lexer.endStatement()
         var (number, counted) = (1, 0)
         let lines = lexer.statementStarts.map { start in
             number += text[counted..<start].count { $0 == 10 }
@@ -91,6 +99,13 @@ package struct ShellWords {
         return nil
     }
 
+    /// Whether the text ends inside a value in double quotes.
+    package static func endsInDoubleQuotes(_ text: [UInt8]) -> Bool {
+        var lexer = ShellWords(text)
+        do { try lexer.run() } catch { if case .openQuote("\"", _) = error { return true } }
+        return false
+    }
+
     /// Where a half-typed line ends. A quote may still be open.
     package static func unfinished(_ text: some Collection<UInt8>) -> Unfinished {
         var lexer = ShellWords(Array(text))
@@ -98,6 +113,13 @@ package struct ShellWords {
         try? lexer.run()
         let length = lexer.wordStart.map { lexer.line.count - $0 } ?? 0
         return Unfinished(before: lexer.words, word: Bytes(lexer.word), length: length)
+    }
+
+    /// Reads the whole text. A doubtful word does not stop `run`, so that the end of a value of several lines is still found.
+    private mutating func finish() throws(Failure) {
+        try run()
+        endStatement()
+        if let doubt { throw doubt }
     }
 
     private mutating func run() throws(Failure) {
@@ -111,6 +133,8 @@ package struct ShellWords {
                 endStatement()
                 offset += 1
             case UInt8(ascii: "#") where wordStart == nil:
+                let next = line[offset...].first { $0 != byte } ?? 10
+                if !words.isEmpty, !" \t\r\n".utf8.contains(next) { doubt = doubt ?? .ambiguousComment(column: offset + 1) }
                 while offset < line.count, line[offset] != UInt8(ascii: "\n"), line[offset] != UInt8(ascii: "\r") { offset += 1 }
             default:
                 if wordStart == nil {
@@ -165,6 +189,9 @@ package struct ShellWords {
             if line[offset + 1] != UInt8(ascii: "\n") { word.append(line[offset + 1]) }
             offset += 2
         default:
+            if byte > 127, Self.invisibleSpaces.contains(where: line[offset...].starts) {
+                doubt = doubt ?? .invisibleSpace(column: offset + 1)
+            }
             if JSONExtent.opens(byte) { openBrackets += 1 } else if openBrackets > 0, "}]".utf8.contains(byte) { openBrackets -= 1 }
             word.append(byte)
             offset += 1
@@ -197,7 +224,8 @@ package struct ShellWords {
     }
 
     private mutating func endWord() {
-        guard wordStart != nil else { return }
+        guard let start = wordStart else { return }
+        if !Bytes(line[start..<offset]).isValidUTF8 { doubt = doubt ?? .invalidUTF8(column: start + 1) }
         words.append(Bytes(word))
         word.removeAll()
         wordStart = nil
@@ -261,7 +289,8 @@ extension ShellWords.Failure: CustomStringConvertible {
     fileprivate var column: Int {
         switch self {
         case .openQuote(_, let column), .lonelyBackslash(let column), .badEscape(let column), .strayBackslash(let column),
-            .openJSON(let column), .malformedJSON(let column):
+            .openJSON(let column), .malformedJSON(let column), .ambiguousComment(let column), .invisibleSpace(let column),
+            .invalidUTF8(let column):
             column
         }
     }
@@ -275,6 +304,10 @@ extension ShellWords.Failure: CustomStringConvertible {
         case .openJSON: "unterminated JSON at column \(column); to use it as typed, put it in single quotes"
         case .malformedJSON:
             "the argument at column \(column) is not JSON and would lose its quotes; enclose it in the other kind of quotes"
+        case .ambiguousComment: "the # at column \(column) would start a comment; quote the value, or put a space after the #"
+        case .invisibleSpace: "no-break or zero-width space at column \(column); type an ordinary space, or quote the argument"
+        case .invalidUTF8:
+            "the argument at column \(column) is not valid UTF-8; convert the text with iconv, or write bytes as $'\\xe9'"
         }
     }
 }

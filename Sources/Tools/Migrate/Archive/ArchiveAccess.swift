@@ -71,6 +71,9 @@ extension RestoreTarget {
                 let (number, unit) = (word.prefix { !$0.isLetter }, word.drop { !$0.isLetter })
                 return number + (units[String(unit.hasSuffix("s") ? unit.dropLast() : unit)] ?? String(unit))
             }.joined()
+            if let hint = Durations.hint(for: text.split(whereSeparator: \.isWhitespace).dropLast().joined()) {
+                throw UsageError("\(shown) is ambiguous", hint: hint)
+            }
             guard duration.last?.isLetter == true, let age = Durations.parse(duration, hours: 24 * 366 * 50) else {
                 throw UsageError("\(shown) is not a time", hint: forms)
             }

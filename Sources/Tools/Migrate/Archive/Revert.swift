@@ -34,6 +34,7 @@ struct RevertArguments: ParsableCommand {
             """)
 
     @Argument(help: ArgumentHelp("Revert the keys that start with one of these prefixes.", valueName: "prefix")) var prefixes: [String] = []
+    @Flag(help: "Revert every key.") var all = false
     @Option(help: ArgumentHelp("Bring back this namespace with all its objects. Objects created since are kept.", valueName: "NAME"))
     var kubernetesNamespace: String?
     @Option(help: ArgumentHelp("kube-apiserver's --etcd-prefix (default: /registry).", valueName: "PREFIX")) var kubernetesPrefix: String?
@@ -65,7 +66,9 @@ extension RevertArguments: Tool {
         guard !exact || !isPrefix else { throw UsageError("use --exact or --prefix, not both") }
         let layout = KubernetesLayout(prefix: kubernetesPrefix ?? KubernetesLayout.defaultPrefix)
         let rules = KubernetesRevert(layout: layout, namespace: kubernetesNamespace, replacesRecreated: replaceRecreated)
-        let scope = try RevertScope(prefixes, isExact: exact, rules)
+        try AllKeys.check(prefixes.map(Bytes.init(utf8:)), all: all)
+        guard !all || !exact && kubernetesNamespace == nil else { throw UsageError("--all excludes --exact and --kubernetes-namespace") }
+        let scope = try RevertScope(all ? [""] : prefixes, isExact: exact, rules)
         let isJSON = connection.output == .json
         guard !isJSON || yes || dryRun else { throw UsageError("--output json requires --yes or --dry-run") }
         let client = try program.client(connection)

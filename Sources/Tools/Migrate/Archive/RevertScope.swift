@@ -4,7 +4,7 @@ import Keyspace
 
 /// The keys that a revert covers.
 struct RevertScope: Sendable, CustomStringConvertible {
-    /// As they were given. Empty for a namespace.
+    /// As they were given. Empty for a namespace, and one empty prefix for `--all`.
     let words: [String]
     let isExact: Bool
     /// Disjoint, and in key order.
@@ -18,10 +18,7 @@ struct RevertScope: Sendable, CustomStringConvertible {
                 throw UsageError("'\(name)' is not a namespace's name: use lower-case letters, digits and hyphens")
             }
         } else if words.isEmpty {
-            throw UsageError("give a prefix to revert, or --kubernetes-namespace NAME", hint: "try: swiftwater revert --help")
-        }
-        guard !words.contains("") || words.count == 1 && !isExact else {
-            throw UsageError(isExact ? "--exact: the key is empty" : "an empty prefix means the whole store, so it must be the only one")
+            throw UsageError("give a prefix to revert, --all, or --kubernetes-namespace NAME", hint: "try: swiftwater revert --help")
         }
         // `--to 10 minutes ago` would be revision 10 and two more prefixes.
         guard words.count == 1 || !words.contains(where: { $0.lowercased() == "ago" }) else {
@@ -47,5 +44,8 @@ struct RevertScope: Sendable, CustomStringConvertible {
     }
 
     /// The end of a command line.
-    var arguments: [String] { (isExact ? ["--exact"] : []) + (words.contains { $0.hasPrefix("-") } ? ["--"] : []) + words }
+    var arguments: [String] {
+        guard words != [""] else { return ["--all"] }
+        return (isExact ? ["--exact"] : []) + (words.contains { $0.hasPrefix("-") } ? ["--"] : []) + words
+    }
 }
