@@ -41,6 +41,7 @@ final class GRPCFrontend {
         }
         for (path, method) in methods.all { register(MethodPath(path), method) }
         server.unknownMethod = .noSuchMethod
+        health.show(store.cluster.id)
         updateHealth()
     }
 

@@ -63,6 +63,7 @@ public final class StartHold {
         guard [.shared, .client, .clientGRPC].contains(call.role), let need = MethodRules(path: path)?.hold,
             holds(need, age: call.age, timeout: call.givenTimeout ?? Self.patience)
         else { return .pass }
+        if need == .health, call.metadata(HealthService.clusterField) != nil { return .pass }
         // These are answered in the end.
         if need == .health || need == .status && store?.engine.awaitsRootPassword == false { return .hold }
         guard call.age >= Self.patience(of: call) else { return .hold }

@@ -74,10 +74,17 @@ extension Client {
 
     /// Sends a request to one member, once.
     func attempt(_ endpoint: Endpoint, _ path: MethodPath, _ message: Bytes, timeout: Interval) async -> UnaryResult {
+        let deadline = loop.now + timeout
+        if let obstacle = await obstacle(at: endpoint, timeout: timeout) { return obstacle }
+        return await send(message, to: endpoint, path, credentials(for: endpoint), timeout: deadline - loop.now)
+    }
+
+    /// Does not check who answers at the endpoint: use `attempt`.
+    func send(_ message: Bytes, to endpoint: Endpoint, _ path: MethodPath, _ metadata: Metadata, timeout: Interval) async -> UnaryResult {
         let pending = PendingCall()
         let loop = loop
         return await withTaskCancellationHandler {
-            await self.send(message, to: endpoint, path, timeout: timeout, pending)
+            await self.send(message, to: endpoint, path, metadata, timeout: timeout, pending)
         } onCancel: {
             // At the end of the turn: the call has begun by then, even when the task was cancelled before.
             loop.perform { pending.handle.withLock { $0 }?.cancel() }
@@ -86,11 +93,11 @@ extension Client {
 
     /// A method, not a closure: what runs in a cancellation handler's operation is not on the loop by itself.
     private func send(
-        _ message: Bytes, to endpoint: Endpoint, _ path: MethodPath, timeout: Interval, _ pending: PendingCall
+        _ message: Bytes, to endpoint: Endpoint, _ path: MethodPath, _ metadata: Metadata, timeout: Interval, _ pending: PendingCall
     ) async -> UnaryResult {
         let channel = channel(to: endpoint)
         return await withUnsafeContinuation { continuation in
-            let handle = channel.unary(path, message: message, timeout: timeout) { continuation.resume(returning: $0) }
+            let handle = channel.unary(path, message: message, timeout: timeout, metadata: metadata) { continuation.resume(returning: $0) }
             pending.handle.withLock { $0 = handle }
         }
     }

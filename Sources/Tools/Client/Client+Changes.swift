@@ -93,8 +93,12 @@ extension Client {
             return await pause(backoff(after: watch.rounds))
         }
         watch.unasked = unasked
+        if let obstacle = await obstacle(at: endpoint, timeout: options.timeout) {
+            watch.outage?.attempts.note(endpoint, ClientError.text(obstacle.status))
+            return
+        }
         let codec = codec
-        let call = channel(to: endpoint).stream(Self.watchPath)
+        let call = channel(to: endpoint).stream(Self.watchPath, metadata: credentials(for: endpoint))
         (watch.endpoint, watch.token) = (endpoint, etcdToken)
         watch.reader = StreamReader(
             call, on: loop, limit: Self.watchBuffer, patience: options.timeout, decode: { [try codec.decodeWatchResponse($0)] })

@@ -20,6 +20,8 @@ public struct MemberReport: Sendable {
     /// From a question to its answer, on a connection that was open already.
     public var roundTrip: Interval
     package var presence = Presence.unreachable
+    /// Set if the member's address leads to another cluster, which was not asked for its status.
+    package var otherCluster: ClusterID?
 
     /// Nil when it says nothing.
     public var status: Wire.Status? { try? answer.get() }
@@ -98,10 +100,10 @@ extension Client {
 
     private static let clockSkewMs: UInt64 = 5_000
     private static let revisionAtPath = MethodPath(Wire.Path.clusterRevisionAt)
-    private static let statusPath = MethodPath(Wire.Path.clusterStatus)
+    static let statusPath = MethodPath(Wire.Path.clusterStatus)
 
     private func learn(from status: Wire.Status) {
-        learn(status.members.compactMap { try? Endpoint(parsing: $0.address) })
+        learn(MemberList(cluster: status.clusterID, endpoints: status.members.compactMap { try? Endpoint(parsing: $0.address) }))
     }
 
     /// Two questions: the first may have to connect, the second is timed.
@@ -123,6 +125,7 @@ extension Client {
                 // Only a member sends these, whereas the channel makes up a status for a broken connection.
                 if result.trailers[Verdict.notAppliedTrailer] == "1" || result.status.reason == .unjudged { report.presence = .notServing }
                 if isRefused { report.presence = .wantsSignIn }
+                report.otherCluster = otherCluster(at: endpoint)
                 return report
             }
             answer = Result { () throws(ClientError) in try read(result.message, isWrite: false, codec.decodeStatus) }
@@ -215,6 +218,16 @@ extension Client {
     private func statusOf(_ address: String) async throws(ClientError) -> Wire.Status {
         let endpoint: Endpoint
         do { endpoint = try Endpoint(parsing: address) } catch { throw ClientError(.badAnswer("\(error)")) }
+        // The user has named this address. A newcomer may run at a member's old one, and have no cluster ID yet.
+        var own = options
+        own.learned = LearnedAddresses()
+        let client = Client(endpoints: [endpoint], options: own)
+        let result = await client.awaitStatus(at: endpoint)
+        await client.close()
+        return try result.get()
+    }
+
+    private func awaitStatus(at endpoint: Endpoint) async -> Result<Wire.Status, ClientError> {
         let began = loop.now
         var attempts: [ClientError.Attempt] = []
         let deadline = began + options.timeout
@@ -222,13 +235,13 @@ extension Client {
             let result = await attemptSignedIn(
                 endpoint, Self.statusPath, codec.encodeStatusRequest(), timeout: deadline - loop.now)
             if result.isOK {
-                return try read(result.message, isWrite: false, codec.decodeStatus)
+                return Result { () throws(ClientError) in try read(result.message, isWrite: false, codec.decodeStatus) }
             }
             attempts.note(endpoint, ClientError.text(result.status))
             await pause(options.maxBackoff)
-            if Task.isCancelled { throw ClientError(.cancelled(isCertain: true), attempts: attempts) }
+            if Task.isCancelled { return .failure(ClientError(.cancelled(isCertain: true), attempts: attempts)) }
         }
-        throw ClientError(.noAnswer, attempts: attempts, elapsed: loop.now - began)
+        return .failure(ClientError(.noAnswer, attempts: attempts, elapsed: loop.now - began))
     }
 
     /// Asks the leader to hand over (3.10).
@@ -256,7 +269,7 @@ extension Client {
             let answer = try await call(path, request, isSafe: false, timeout: deadline - loop.now)
             let response = try read(answer, isWrite: true, codec.decodeChangeResponse)
             guard response.status == .notLeader, loop.now < deadline else { return response }
-            if hints < Self.maxHints, prefer(response.leaderHint) {
+            if hints < Self.maxHints, await prefer(hint: response.leaderHint, until: deadline) {
                 hints += 1
                 continue
             }
@@ -271,8 +284,10 @@ extension Client {
     }
 
     /// Makes the next call begin at this address. False when it is none.
-    private func prefer(_ address: String) -> Bool {
+    private func prefer(hint address: String, until deadline: Instant) async -> Bool {
         guard let endpoint = try? Endpoint(parsing: address) else { return false }
+        // A hint does not say which cluster the address must show.
+        if mayLearn(endpoint), !endpoints.contains(endpoint) { _ = try? await status(timeout: min(options.timeout, deadline - loop.now)) }
         learn([endpoint])
         guard let place = endpoints.firstIndex(of: endpoint) else { return false }
         preferred = place

@@ -90,10 +90,12 @@ extension Client {
                 let left = max(.milliseconds(1), deadline - loop.now)
                 let patience = only == nil ? min(left, attemptLimit) : left
                 let token = etcdToken
-                let call = channel(to: endpoint).stream(path, metadata: metadata)
-                call.send(request)
-                if !staysOpen { call.finishSending() }
-                let (end, hasBegun) = await read(call, patience, buffer, decode, body)
+                let (end, hasBegun) = await read(from: endpoint, patience, buffer, decode, body) {
+                    let call = channel(to: endpoint).stream(path, metadata: credentials(for: endpoint, adding: metadata))
+                    call.send(request)
+                    if !staysOpen { call.finishSending() }
+                    return call
+                }
                 guard let end else {
                     if only == nil { prefer(endpoint) }
                     return
@@ -128,9 +130,13 @@ extension Client {
 
     /// One stream from one member. `end` nil: `body` has had enough.
     private func read<Element: Sendable>(
-        _ call: ClientStream, _ patience: Interval, _ buffer: Int?, _ decode: @escaping (RawSpan) throws -> [Element],
-        _ body: @Sendable ([Element]) async -> Bool
+        from endpoint: Endpoint, _ patience: Interval, _ buffer: Int?, _ decode: @escaping (RawSpan) throws -> [Element],
+        _ body: @Sendable ([Element]) async -> Bool, open: () -> ClientStream
     ) async -> (end: StreamReader<Element>.End?, hasBegun: Bool) {
+        if let obstacle = await obstacle(at: endpoint, timeout: patience) {
+            return (StreamReader<Element>.End(status: obstacle.status, neverSent: true, trailers: obstacle.trailers), false)
+        }
+        let call = open()
         let reader = StreamReader(call, on: loop, limit: buffer ?? options.streamBuffer, patience: patience, decode: decode)
         defer { reader.close() }
         let loop = loop

@@ -20,6 +20,11 @@ public actor Client {
     private(set) var endpoints: [Endpoint]
     package nonisolated let givenEndpoints: [Endpoint]
     private(set) var channels: [Endpoint: Channel] = [:]
+    package private(set) var learned: LearnedAddresses
+    /// The cluster ID that each endpoint has shown on its current connection.
+    var shownClusters: [Endpoint: ClusterID] = [:]
+    /// Tells an answer on the current connection from one on an earlier connection.
+    private(set) var lostConnections: [Endpoint: Int] = [:]
     let codec = Wire.Codec()
     /// The endpoint that last answered: where the next call begins.
     var preferred = 0
@@ -28,7 +33,7 @@ public actor Client {
     private var jitter = SplitMix64(seed: UInt64.random(in: .min ... .max))
     private(set) var isClosed = false
     /// The token of `options.etcdLogin`, and the sign-in that is under way.
-    var etcdToken: String? { didSet { for channel in channels.values { channel.etcdToken = etcdToken } } }
+    var etcdToken: String?
     var etcdSignIn: Task<ClientError?, Never>?
 
     /// The session in which writes travel; nil until the first one.
@@ -46,6 +51,7 @@ public actor Client {
         precondition(!endpoints.isEmpty, "a client needs at least one endpoint")
         self.endpoints = endpoints
         givenEndpoints = endpoints
+        learned = options.learned
         self.options = options
         thread = LoopThread(name: "client")
         thread.start()
@@ -76,16 +82,20 @@ public actor Client {
         channelOptions.maxBackoff = options.maxBackoff
         channelOptions.maxMessageBytes = options.maxMessageBytes
         channelOptions.resetsSilentConnections = true
-        channelOptions.token = options.token
         channelOptions.seed = jitter.next()
         if let store = options.credentials { channelOptions.credentials = { store.refreshed } }
         let channel = Channel(loop: loop, host: endpoint.host, port: endpoint.port, options: channelOptions)
-        channel.etcdToken = etcdToken
-        channel.onStateChange = { [weak self] _ in
-            self?.assumeIsolated { client in for news in client.connectionNews { news.tell() } }
-        }
+        channel.onStateChange = { [weak self] state in self?.assumeIsolated { $0.note(state, of: endpoint) } }
         channels[endpoint] = channel
         return channel
+    }
+
+    private func note(_ state: Channel.State, of endpoint: Endpoint) {
+        if state != .connecting, state != .ready {
+            shownClusters[endpoint] = nil
+            lostConnections[endpoint, default: 0] += 1
+        }
+        for news in connectionNews { news.tell() }
     }
 
     func mayLearn(_ endpoint: Endpoint) -> Bool {
@@ -93,7 +103,14 @@ public actor Client {
     }
 
     /// Remembers where members are.
+    func learn(_ list: MemberList) {
+        if list.cluster != 0 { learned.clusters.insert(list.cluster) }
+        learn(list.endpoints)
+    }
+
+    /// For addresses whose cluster is known already.
     func learn(_ found: [Endpoint]) {
+        learned.endpoints.formUnion(found.filter { !givenEndpoints.contains($0) })
         for endpoint in found where mayLearn(endpoint) && !endpoints.contains(endpoint) && endpoints.count < Self.maxEndpoints {
             endpoints.append(endpoint)
         }

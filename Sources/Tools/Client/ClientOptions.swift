@@ -16,10 +16,13 @@ public struct ClientOptions: Sendable {
     /// Writes travel in a session that is opened with the first one, and are applied once however often they are sent
     /// (Raft dissertation 6.3). Without, a write is sent once.
     public var usesSession = true
-    /// The members that answers name are called too. Those of a cluster on copied volumes may be the original's.
+    /// The members that answers name are called too. Each must first show the ID of the cluster that named it. That does not
+    /// tell a cluster on copied volumes from its original.
     public var learnsEndpoints = true
     /// If set, only the members whose host names are in this domain are learned.
     public var memberDomain: String?
+    /// Those of the client's endpoints that the user did not name.
+    package var learned = LearnedAddresses()
     /// How long connecting to a member may take.
     public var connectTimeout = Interval.seconds(1)
     /// How long a member may leave a connection unanswered before the next one is tried beside it.
@@ -42,6 +45,8 @@ public struct ClientOptions: Sendable {
     public var credentials: CredentialStore?
     /// Names the user, before a certificate does: `Client.signIn` gives one.
     public var token: String?
+    /// If set, `token` goes only to servers that show this cluster ID.
+    package var tokenCluster: ClusterID?
     /// Used to sign in through etcd's API when a call is refused for want of a valid token.
     public var etcdLogin: EtcdLogin?
     /// The largest message that is received.

@@ -15,6 +15,13 @@ public struct UnaryResult: Sendable {
     public var isOK: Bool { status.isOK }
 }
 
+extension UnaryResult {
+    /// For a call that its maker has not sent.
+    public init(unsent status: Status, trailers: Metadata = Metadata()) {
+        self.init(status: status, message: Bytes(), trailers: trailers, neverSent: true)
+    }
+}
+
 /// A call from this side, from its making to its status. Confined to the channel's loop.
 ///
 /// A unary call lives inside its channel and is known by a `CallHandle`; a streaming one is in its owner's hands.

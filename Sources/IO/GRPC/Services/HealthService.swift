@@ -17,6 +17,10 @@ public final class HealthService: @unchecked Sendable {
     /// Longest name of a service that is watched, in bytes.
     static let maxNameBytes = 1024
 
+    /// The trailer of `Check` that holds the cluster ID. A client that asks for this alone sends a header of the same name.
+    public static let clusterField = "swiftwater-cluster-id"
+
+    private var trailers = Metadata()
     /// Names are bytes: `String` hashes a run of combining marks in quadratic time.
     private var services: [Bytes: Serving] = ["": .unknown]
     /// By the watched service's name.
@@ -34,6 +38,12 @@ public final class HealthService: @unchecked Sendable {
             watch(call, Bytes(copying: request))
         }
         server.onDeparture { [self] in depart() }
+    }
+
+    /// Lets a client check whom it has reached before it sends a credential.
+    public func show(_ cluster: ClusterID) {
+        trailers = Metadata()
+        trailers.add(Self.clusterField, "\(cluster)")
     }
 
     /// Sets what is said of a service, and tells those who watch it.
@@ -56,7 +66,7 @@ public final class HealthService: @unchecked Sendable {
         guard let serving = services[service] else {
             return call.fail(Status(.notFound, "unknown service: \(service.utf8String ?? "")"))
         }
-        call.reply(Self.response(serving))
+        call.reply(Self.response(serving), trailers: trailers)
     }
 
     private func watch(_ call: ServerCall, _ request: Bytes) {

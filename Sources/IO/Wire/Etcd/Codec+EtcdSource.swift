@@ -83,11 +83,12 @@ extension Wire.Codec {
         }
     }
 
-    public func decodeEtcdClientURLs(_ span: RawSpan) throws(Wire.DecodeFailure) -> [String] {
+    public func decodeEtcdClientURLs(_ span: RawSpan) throws(Wire.DecodeFailure) -> (cluster: ClusterID, urls: [String]) {
         try unpack(etcdserverpb__member_list_response__unpack, "MemberListResponse", span) { response in
-            (0..<response.n_members).map { response.members[$0]!.pointee }.flatMap { member in
+            let urls = (0..<response.n_members).map { response.members[$0]!.pointee }.flatMap { member in
                 (0..<member.n_clienturls).map { String(decoding: member.clienturls[$0].buffer, as: UTF8.self) }
             }
+            return (ClusterID(response.header?.pointee.cluster_id ?? 0), urls)
         }
     }
 

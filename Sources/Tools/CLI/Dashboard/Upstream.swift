@@ -21,6 +21,8 @@ final class Upstream: @unchecked Sendable {
     private var token: String?
     /// Requests that are sent again once the token is renewed.
     private var retries: [() -> Void] = []
+    /// Requests that wait for `Client.maySendToken`.
+    private var unchecked: [(Result<Bool, ClientError>) -> Void] = []
     /// Its session is resumed.
     private var lastFilter: TLSFilter?
 
@@ -28,7 +30,24 @@ final class Upstream: @unchecked Sendable {
         (self.loop, self.endpoint, self.client, token) = (loop, endpoint, client, client.options.token)
     }
 
+    /// The client's own connection to the same address shows which cluster answers there.
     func forward(_ call: HTTPCall, to target: String, _ body: Bytes, adding fields: HTTPFields, isRetry: Bool = false) {
+        unchecked.append { [self] check in
+            guard !call.isClosed else { return }
+            switch check {
+            case .success(let withToken): send(call, to: target, body, adding: fields, isRetry: isRetry, withToken: withToken)
+            case .failure(let error): call.refuse(error.kind == .noAnswer ? 502 : 503, "\(error)", fields)
+            }
+        }
+        guard unchecked.count == 1 else { return }
+        Task.detached { [self] in
+            let check: Result<Bool, ClientError>
+            do throws(ClientError) { check = .success(try await client.maySendToken(to: endpoint)) } catch { check = .failure(error) }
+            loop.perform { [self] in for request in exchange(&unchecked, with: []) { request(check) } }
+        }
+    }
+
+    private func send(_ call: HTTPCall, to target: String, _ body: Bytes, adding fields: HTTPFields, isRetry: Bool, withToken: Bool) {
         let retry: (() -> Void)? =
             isRetry || options.etcdLogin == nil
             ? nil
@@ -51,7 +70,7 @@ final class Upstream: @unchecked Sendable {
                     "\(call.head.method) \(target) HTTP/1.0", "Host: \(host)", "Content-Type: application/json",
                     "Content-Length: \(body.count)",
                 ]
-                + (token.map { ["Authorization: Bearer \($0)"] } ?? [])
+                + (withToken ? token.map { ["Authorization: Bearer \($0)"] } ?? [] : [])
             tcp.write(gathering: [Bytes(utf8: lines.joined(separator: "\r\n") + "\r\n\r\n"), body])
         }
         call.onCancel = attempt.cancel

@@ -22,13 +22,11 @@ struct HealthReport {
         self.reports = reports
         var statuses = reports.compactMap(\.status)
         // The two clusters may be unable to reach each other.
-        let founded = statuses.indices.filter { statuses[$0].clusterID != 0 }
-        if let own = founded.first, let other = founded.first(where: { statuses[$0].clusterID != statuses[own].clusterID }),
-            statuses.allSatisfy(\.rivals.isEmpty)
-        {
+        let own = statuses.firstIndex { $0.clusterID != 0 }
+        if let own, let other = Self.rival(of: statuses[own].clusterID, among: reports), statuses.allSatisfy(\.rivals.isEmpty) {
             statuses[own].rivals =
-                "it belongs to cluster \(statuses[own].clusterID), but \(statuses[other].name) at \(statuses[other].address) belongs to "
-                + "the rival cluster \(statuses[other].clusterID)"
+                "it belongs to cluster \(statuses[own].clusterID), but \(other.name) at \(other.address) belongs to "
+                + "the rival cluster \(other.cluster)"
             statuses[own].health = nil
         }
         hasRival = statuses.contains { !$0.rivals.isEmpty }
@@ -42,6 +40,16 @@ struct HealthReport {
         // The members whose addresses lead elsewhere may well be running.
         let isMisdirected = reports.contains { $0.cause.contains(" answers at ") }
         if !hasRival, isMisdirected { verdict.omitRecovery() }
+    }
+
+    /// A member that answers through a tunnel has no rival just because its own address leads elsewhere from here.
+    private static func rival(of own: ClusterID, among reports: [MemberReport]) -> (name: String, address: String, cluster: ClusterID)? {
+        let statuses = reports.compactMap(\.status)
+        if let other = statuses.first(where: { $0.clusterID != 0 && $0.clusterID != own }) {
+            return (other.name, other.address, other.clusterID)
+        }
+        let unheard = reports.filter { report in !statuses.contains { $0.name == report.name } }
+        return unheard.compactMap { report in report.otherCluster.map { (report.name, "\(report.endpoint)", $0) } }.first
     }
 
     var isUp: Bool { verdict.level == .healthy || verdict.level == .degraded }

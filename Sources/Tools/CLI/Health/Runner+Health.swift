@@ -96,6 +96,7 @@ extension Runner {
     private func problem(at endpoint: Endpoint) async -> String? {
         var options = client.options
         options.learnsEndpoints = false
+        options.learned = await client.learned
         let alone = Client(endpoints: [endpoint], options: options)
         var problem: String?
         do {
