@@ -14,7 +14,7 @@ struct LoginArguments: Tool {
         commandName: "swiftwater login", abstract: "Sign in with a password and save the token.",
         discussion: """
             Prompts for the password, or reads it from standard input. The token is saved in ~/.config/swiftwater/tokens and sent only to this \
-            cluster's members. It expires after 12 hours without use.
+            cluster's members, and with or without TLS as it came. It expires after 12 hours without use.
             """)
 
     @Argument(help: "The user.") var name: String
@@ -28,8 +28,10 @@ struct LoginArguments: Tool {
         guard !print else { return Printed(line: connection.output == .json ? JSONText.of([("token", token)]).text : token) }
         let (given, line) = (try program.endpoints(connection), connection.output == .json ? "{}" : "signed in as \(name)")
         return try program.ask(connection) { client throws(ClientError) in
-            let members = try await client.status().members.compactMap { try? Endpoint(parsing: $0.address) }
-            return TokenFile(program).keep(token, for: given + members) ?? Printed(line: line)
+            let status = try await client.status()
+            let members = status.members.compactMap { try? Endpoint(parsing: $0.address) }
+            let urls = SavedToken.urls(of: given + members, overTLS: client.options.credentials != nil)
+            return TokenFile(program).keep(SavedToken(token: token, cluster: status.clusterID, urls: urls)) ?? Printed(line: line)
         }
     }
 }
@@ -49,7 +51,7 @@ struct LogoutArguments: Tool {
             }
             return Printed(line: before.output == .json ? "{}" : "signed out")
         }
-        return printed.code == .noAnswer ? printed : TokenFile(program).keep(token, for: []) ?? printed
+        return printed.code == .noAnswer ? printed : TokenFile(program).forget(token) ?? printed
     }
 }
 
@@ -79,22 +81,34 @@ extension Program {
         if let domain = environment("SWIFTWATER_MEMBER_DOMAIN"), !domain.isEmpty { options.memberDomain = domain }
         let identity = try identity(connection, onOutage: onOutage)
         (options.token, options.etcdLogin) = (identity?.token, identity?.login ?? options.etcdLogin)
+        options.tokenCluster = identity?.cluster
     }
 
-    /// What names the user, where no certificate does.
-    package func token(_ connection: Grammar.Connection) throws(UsageError) -> String? { try identity(connection)?.token }
+    /// What names the user, where no certificate does. Not a saved token if an endpoint leads to another cluster than the token's.
+    package func token(_ connection: Grammar.Connection) throws(UsageError) -> String? {
+        guard let identity = try identity(connection) else { return nil }
+        guard identity.cluster != nil else { return identity.token }
+        let client = try client(connection)
+        defer { blocking { await client.close() } }
+        return blocking { [token = identity.token] in
+            for endpoint in client.givenEndpoints where (try? await client.maySendToken(to: endpoint)) == false { return nil }
+            return token
+        }
+    }
 
     private func identity(_ connection: Grammar.Connection, onOutage: OutageHandler? = nil) throws(UsageError) -> (
-        token: String, login: EtcdLogin?
+        token: String, login: EtcdLogin?, cluster: ClusterID?
     )? {
-        if let token = connection.token { return (token, try connection.login()) }
+        if let token = connection.token { return (token, try connection.login(), nil) }
         if let token = environment("SWIFTWATER_TOKEN") {
             guard token.utf8.allSatisfy({ (0x21...0x7e).contains($0) }) else { throw UsageError("SWIFTWATER_TOKEN is not a valid token") }
-            return token.isEmpty ? nil : (token, nil)
+            return token.isEmpty ? nil : (token, nil, nil)
         }
         guard connection.certificate == nil else { return nil }
-        if let saved = TokenFile(self).token(for: try endpoints(connection)) { return (saved, nil) }
-        return environment("SWIFTWATER_CERT") == nil ? try etcdctl.signIn(for: connection, onOutage: onOutage) : nil
+        let urls = SavedToken.urls(of: try endpoints(connection), overTLS: try credentials(connection) != nil)
+        if let saved = TokenFile(self).token(for: urls) { return (saved.token, nil, saved.cluster) }
+        guard environment("SWIFTWATER_CERT") == nil else { return nil }
+        return try etcdctl.signIn(for: connection, onOutage: onOutage).map { ($0.token, $0.login, nil) }
     }
 
     /// Obeys `--user NAME[:PASSWORD]`. Gives what to print when that fails.
@@ -151,38 +165,4 @@ package func readPassword(of name: String, isNew: Bool = false) throws(UsageErro
     guard !isNew || !isTerminal || ask("Repeat password: ") == password else { throw UsageError("passwords do not match") }
     if !isTerminal, let warning = strayWhiteSpace(in: Bytes(password), from: "the password") { writeErrors("warning: \(warning)\n") }
     return try Grammar.utf8(Bytes(password), "the password")
-}
-
-/// The tokens that `login` got: a line for each, with the endpoints that may see it.
-private struct TokenFile {
-    private let directory: String
-    private var path: String { "\(directory)/tokens" }
-
-    init(_ program: Program) {
-        directory = (program.environment("XDG_CONFIG_HOME") ?? "\(program.environment("HOME") ?? "")/.config") + "/swiftwater"
-    }
-
-    /// A file that cannot be read holds no token: the member then says to sign in, and `login` says what is wrong with the file.
-    func token(for endpoints: [Endpoint]) -> String? {
-        (try? lines())?.last { line in endpoints.allSatisfy { line.contains($0.description) } }?.first
-    }
-
-    /// Takes the place of other tokens for these endpoints; for none, the token is forgotten. Gives what to print when that fails.
-    func keep(_ token: String, for endpoints: [Endpoint]) -> Printed? {
-        let own = [token] + Set(endpoints.map(\.description)).sorted()
-        do {
-            let kept = try lines().filter { !$0.contains(where: own.contains) } + (endpoints.isEmpty ? [] : [own])
-            try makeDirectory(directory)
-            try writeSmallFile(path, kept.map { $0.joined(separator: " ") + "\n" }.joined(), mode: 0o600)
-            return nil
-        } catch {
-            return error.printed
-        }
-    }
-
-    private func lines() throws(Failure) -> [[String]] {
-        String(decoding: try readSmallFile(path) ?? [], as: UTF8.self).split(separator: "\n").map {
-            $0.split(separator: " ").map(String.init)
-        }
-    }
 }
