@@ -136,6 +136,9 @@ const cases = {
     await assert.rejects(db.get(""), Refused);
     await assert.rejects(db.deleteRange({ prefix: "k" }), /start or an end/);
     await assert.rejects(db.deleteRange(), TypeError);
+    for (const keys of ["", Buffer.of(), { start: "" }, { end: "" }, { start: "", end: "z" }, { start: "a", end: "" }]) {
+      await assert.rejects(db.deleteRange(keys), /deleteAll/);
+    }
     await db.close();
     await assert.rejects(db.get("k"), /closed/);
   },

@@ -36,6 +36,10 @@ async function perform(command, signal) {
       return db.setIfAbsent(key, value, { signal });
     case "increment":
       return db.increment(key, 1, { signal });
+    case "delete_prefix":
+      return void (await db.deleteRange(prefix, { signal }));
+    case "delete_all":
+      return void (await db.deleteAll({ signal }));
     case "watch":
       for await (const change of await db.watch(prefix, { fromRevision: command.from, signal })) {
         say(id, { event: "change", key: change.key, value: change.value ?? null, revision: change.revision });

@@ -113,8 +113,24 @@ export class Store {
     return (await this.#read<{ count: number }>("range", { ...encodeKeys(keys), count_only: true }, options)).count;
   }
 
-  /** Deletes the keys in one revision, and returns their number. It throws `OutcomeUnknown` if its member fails meanwhile. */
+  /**
+   * Deletes the keys in one revision, and returns their number. It throws `OutcomeUnknown` if its member fails meanwhile, and `TypeError`
+   * for an empty prefix or bound.
+   */
   async deleteRange(keys: Keys, options?: CallOptions): Promise<number> {
+    const given = typeof keys === "object" && !(keys instanceof Uint8Array) ? [keys.start, keys.end] : [keys];
+    if (given.some((each) => each?.length === 0)) {
+      throw new TypeError("the prefix, start or end is empty; leave out an open bound, or call deleteAll to delete every key");
+    }
+    return this.#deleteRange(keys, options);
+  }
+
+  /** Like `deleteRange`, for every key. */
+  deleteAll(options?: CallOptions): Promise<number> {
+    return this.#deleteRange("", options);
+  }
+
+  async #deleteRange(keys: Keys, options?: CallOptions): Promise<number> {
     // In JSON, only etcd's API has this call, and it has no sessions. There, a zero byte stands for an open end.
     const { start, end } = bounds(keys);
     const encode = (bound: Buffer) => (bound.length > 0 ? bound : Buffer.of(0)).toString("base64");

@@ -58,7 +58,7 @@ export function only(key: Data): Keys {
 /** An empty `end` means no limit. */
 export function bounds(keys: Keys): { start: Buffer; end: Buffer } {
   if (typeof keys === "object" && !(keys instanceof Uint8Array)) {
-    if (keys.start === undefined && keys.end === undefined) throw new TypeError('a range needs a start or an end; "" selects all keys');
+    if (keys.start === undefined && keys.end === undefined) throw new TypeError("a range needs a start or an end");
     return { start: bytes(keys.start ?? ""), end: bytes(keys.end ?? "") };
   }
   const start = bytes(keys);

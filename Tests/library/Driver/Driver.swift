@@ -79,6 +79,10 @@ private let output = Mutex(FileHandle.standardOutput)
             try await client.set(key, to: Value(value))
         case "append":
             try await client.append(bytes: value.utf8, to: key)
+        case "delete_prefix":
+            try await client.transact(then: [.delete(range)])
+        case "delete_all":
+            try await client.transact(then: [.deleteAll])
         case "watch":
             for try await change in client.changes(of: range, from: command.from) {
                 command.say(["event": "change", "key": "\(change.key)", "value": change.entry?.value.string, "revision": change.revision])

@@ -40,6 +40,20 @@ extension Library {
         }
     }
 
+    @Test("A deletion refuses an empty prefix or bound, also in a nested transaction")
+    func emptyDeletions() async throws {
+        try await Cluster.run { _, client in
+            try await client.transact(then: ["a", "b", "c"].map { .set($0, to: "of \($0)") })
+            let mistakes: [Transaction.Operation] = [
+                .delete(.prefix("")), .delete(.span("a", before: "")), .delete(.span("", before: "z")), .delete(from: ""),
+                .delete(before: ""), .transact(if: [], then: [], else: [.delete(.prefix(""))]),
+            ]
+            for mistake in mistakes { await expect(.invalidArgument) { try await client.transact(then: [mistake]) } }
+            let results = try await client.transact(then: [.delete(from: "c"), .delete(before: "b"), .deleteAll]).results
+            #expect(results == [.deleted(count: 1), .deleted(count: 1), .deleted(count: 1)])
+        }
+    }
+
     @Test("Conditions choose the branch of a transaction")
     func conditions() async throws {
         try await Cluster.run { _, client in

@@ -23,6 +23,10 @@ class Driver:
                 await getattr(db, op)(key, command["value"])
             case "set_if_absent":
                 return await db.set_if_absent(key, command["value"])
+            case "delete_prefix":
+                await db.delete_range(command["prefix"])
+            case "delete_all":
+                await db.delete_all()
             case "watch":
                 async for change in db.watch(command["prefix"], from_revision=command["from"]):
                     say(command, event="change", key=change.key, value=change.value, revision=change.revision)

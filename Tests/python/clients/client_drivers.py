@@ -14,6 +14,8 @@ its command. A command may print lines with an `event`, and ends with one that h
     exists         key                                                          a boolean
     set_if_absent  key, value                                                   a boolean
     increment      key                                                          the new number
+    delete_prefix  prefix                                                       null
+    delete_all                                                                  null
     watch          prefix, from              change: key, value, revision
     view           prefix                    view: entries (an object)
     observe        name                      leader: value (null for nobody)

@@ -47,6 +47,10 @@ class Driver:
                 getattr(db, op)(key, command["value"])
             case "set_if_absent":
                 return db.set_if_absent(key, command["value"])
+            case "delete_prefix":
+                db.delete_range(command["prefix"])
+            case "delete_all":
+                db.delete_all()
             case "watch":
                 for change in db.watch(command["prefix"], from_revision=command["from"]):
                     say(command, event="change", key=change.key, value=change.value, revision=change.revision)

@@ -22,7 +22,7 @@ txn = sw.txn
 @pytest.fixture
 def db(shared):
     with sw.Client(",".join(shared.endpoints)) as client:
-        client.delete_range("")
+        client.delete_all()
         yield client
 
 
@@ -54,6 +54,25 @@ def test_a_transaction_runs_one_branch(db):
     assert db.transact(when=[txn.exists("a"), txn.value("a", "==", "xy"), txn.revision("a", "==", done.revision), txn.version("a", ">", 0)])
     failed = db.transact(txn.set("a", "z"), when=[txn.absent("a")], otherwise=[txn.delete("a")])
     assert not failed and failed.results == [b"xy"]
+
+
+@pytest.mark.parametrize("keys", [{"prefix": ""}, {"prefix": b""}, {"start": ""}, {"end": ""}, {"start": "", "end": "z"},
+                                  {"start": "a", "end": ""}], ids=str)
+def test_a_deletion_refuses_an_empty_prefix_or_bound(db, keys):
+    db.set("b", "x")
+    for delete in db.delete_range, txn.delete_range:
+        with pytest.raises(ValueError, match="delete_all"):
+            delete(**keys)
+    assert db.transact(txn.delete_all()).results == [1]
+
+
+def test_a_role_gets_every_key_only_by_a_call_of_its_own(db, shared):
+    db.users.add_role("app")
+    with pytest.raises(ValueError, match="permit_all"):
+        db.users.permit("app", "readwrite", "")
+    assert "all keys" not in shared.cli("role", "list").partition("app")[2].partition("\n")[0]
+    db.users.permit_all("app", "read")
+    assert "all keys" in shared.cli("role", "list").partition("app")[2].partition("\n")[0]
 
 
 def test_mistakes_raise_and_change_nothing(db):

@@ -23,9 +23,9 @@ public struct Key: Sendable, Hashable, Comparable, ExpressibleByStringInterpolat
 /// Keys that are adjacent in byte order. A string literal stands for that one key.
 public enum KeyRange: Sendable, Hashable, ExpressibleByStringInterpolation {
     case key(Key)
-    /// All keys with this prefix. The empty prefix selects the whole store.
+    /// All keys with this prefix. In a read, the empty prefix selects the whole store.
     case prefix(Key)
-    /// The keys from the first bound up to, but without, the second. An empty bound is open.
+    /// The keys from the first bound up to, but without, the second. In a read, an empty bound is open.
     case span(Key, before: Key)
 
     public init(stringLiteral text: String) { self = .key(Key(text)) }

@@ -25,6 +25,7 @@ extension Swiftwater {
     public func withLock<Result: Sendable>(
         _ name: String, value: Value = "", ttl: Duration = .seconds(10), _ body: @escaping @Sendable (HeldLock) async throws -> Result
     ) async throws -> Result {
+        guard !name.isEmpty else { throw SwiftwaterError(.invalidArgument, "a lock needs a name") }
         let stage = Mutex(LockStage.joining)
         while true {
             do {

@@ -8,6 +8,10 @@ extension Swiftwater {
         if conditions: [Condition] = [], then operations: [Transaction.Operation], else otherwise: [Transaction.Operation] = []
     ) async throws -> Transaction {
         let whole = Transaction.Operation.transact(if: conditions, then: operations, else: otherwise)
+        guard !whole.hasEmptyDeletion else {
+            let remedy = "use delete(from:) or delete(before:) for an open range, or deleteAll for every key"
+            throw SwiftwaterError(.invalidArgument, "a deletion has an empty prefix or bound; \(remedy)")
+        }
         let request = whole.proto.transact
         return try await Transaction(whole.writes ? write(RPC.transact, request) : call(RPC.transact, request))
     }
@@ -49,16 +53,38 @@ public struct Transaction: Sendable, Hashable {
     /// One step of a transaction. It sees the effects of the steps before it.
     public struct Operation: Sendable, Hashable {
         let writes: Bool
+        /// It deletes by an empty prefix or bound, which may come from a setting that is missing.
+        let hasEmptyDeletion: Bool
         let proto: ProtoOperation
 
-        private init(writes: Bool, _ fill: (inout ProtoOperation) -> Void) {
+        private init(writes: Bool, hasEmptyDeletion: Bool = false, _ fill: (inout ProtoOperation) -> Void) {
             self.writes = writes
+            self.hasEmptyDeletion = hasEmptyDeletion
             proto = .with(fill)
         }
 
         public static func get(_ keys: KeyRange) -> Self { Self(writes: false) { $0.range = .init(keys) } }
 
-        public static func delete(_ keys: KeyRange) -> Self { Self(writes: true) { $0.deleteRange = .init(keys) } }
+        /// The transaction throws ``SwiftwaterError/Code/invalidArgument`` if the prefix or a bound is empty.
+        public static func delete(_ keys: KeyRange) -> Self {
+            switch keys {
+            case .key(let key), .prefix(let key): deletion(of: keys, given: [key])
+            case .span(let start, let end): deletion(of: keys, given: [start, end])
+            }
+        }
+
+        /// Deletes this key and all later ones.
+        public static func delete(from start: Key) -> Self { deletion(of: .span(start, before: ""), given: [start]) }
+
+        /// Deletes all keys before this one.
+        public static func delete(before end: Key) -> Self { deletion(of: .span("", before: end), given: [end]) }
+
+        /// Deletes every key of the store.
+        public static var deleteAll: Self { deletion(of: .prefix(""), given: []) }
+
+        private static func deletion(of keys: KeyRange, given: [Key]) -> Self {
+            Self(writes: true, hasEmptyDeletion: given.contains("")) { $0.deleteRange = .init(keys) }
+        }
 
         public static func set(_ key: Key, to value: Value, expires: Expiry = .never) -> Self {
             Self(writes: true) {
@@ -88,7 +114,8 @@ public struct Transaction: Sendable, Hashable {
 
         /// A nested transaction. Its conditions see the store as it was before the outermost transaction.
         public static func transact(if conditions: [Condition], then operations: [Self], else otherwise: [Self] = []) -> Self {
-            Self(writes: (operations + otherwise).contains(where: \.writes)) {
+            let all = operations + otherwise
+            return Self(writes: all.contains(where: \.writes), hasEmptyDeletion: all.contains(where: \.hasEmptyDeletion)) {
                 $0.transact.compare = conditions.map(\.proto)
                 $0.transact.operations = operations.map(\.proto)
                 $0.transact.otherwise = otherwise.map(\.proto)

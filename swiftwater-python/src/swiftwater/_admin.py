@@ -15,6 +15,8 @@ from ._values import Data, to_bytes
 from .v1 import auth_pb2 as auth
 from .v1 import cluster_pb2 as cluster
 
+Access = Literal["read", "write", "readwrite"]
+
 
 async def _call_once(transport: Transport, name: str, request: Any, deadline: float) -> tuple[Connection, Any]:
     """No session covers these calls, so a read finds a member that answers before they are sent."""
@@ -122,12 +124,21 @@ class Users(Administration):
     async def delete_role(self, role: str) -> None:
         await self._change("DELETE_ROLE", role=role)
 
-    async def permit(self, role: str, access: Literal["read", "write", "readwrite"], prefix: Data) -> None:
+    async def permit(self, role: str, access: Access, prefix: Data) -> None:
+        """Gives a role access to the keys under a prefix, which must not be empty."""
         start = to_bytes(prefix)
+        if not start:
+            raise ValueError("the prefix is empty; to give access to every key, call permit_all")
         stem = start.rstrip(b"\xff")
-        end = stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0"
+        await self._permit(role, access, start, stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0")
+
+    async def permit_all(self, role: str, access: Access) -> None:
+        """Gives a role access to every key."""
+        await self._permit(role, access, b"\0", b"\0")
+
+    async def _permit(self, role: str, access: Access, start: bytes, end: bytes) -> None:
         kind = "PERMISSION_KIND_" + access.upper().replace("READWRITE", "READ_WRITE")
-        await self._change("GRANT_PERMISSION", role=role, permission=auth.Permission(kind=kind, key=start or b"\0", range_end=end))
+        await self._change("GRANT_PERMISSION", role=role, permission=auth.Permission(kind=kind, key=start, range_end=end))
 
     async def set_authentication(self, enabled: bool) -> None:
         """Enabling it needs a user `root` with the role `root`."""

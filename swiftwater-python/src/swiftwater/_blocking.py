@@ -155,6 +155,7 @@ class Users(Wrapper[_admin.Users]):
     add_role = blocking(_admin.Users.add_role)
     delete_role = blocking(_admin.Users.delete_role)
     permit = blocking(_admin.Users.permit)
+    permit_all = blocking(_admin.Users.permit_all)
     set_authentication = blocking(_admin.Users.set_authentication)
 
 
@@ -192,6 +193,7 @@ class Client(Wrapper[Calls], Block):
     range = blocking(Calls.range)
     count = blocking(Calls.count)
     delete_range = blocking(Calls.delete_range)
+    delete_all = blocking(Calls.delete_all)
     transact = blocking(Calls.transact)
     watch = starting(Calls.watch, Watch)
     lease = starting(Calls.lease, Lease)

@@ -100,8 +100,12 @@ class Client:
         return int((await self._transport.collect("KV/Range", kv.RangeRequest(**select(prefix, start, end), count_only=True)))[0].count)
 
     async def delete_range(self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None) -> int:
-        """Deletes the keys in one revision, and returns their number."""
+        """Deletes the keys in one revision, and returns their number. An empty prefix or bound raises `ValueError`."""
         return int((await self.transact(txn.delete_range(prefix, start=start, end=end))).results[0])
+
+    async def delete_all(self) -> int:
+        """Deletes every key in one revision, and returns their number."""
+        return int((await self.transact(txn.delete_all())).results[0])
 
     async def transact(self, *operations: kv.Operation, when: Iterable[kv.Comparison] = (),
                        otherwise: Iterable[kv.Operation] = ()) -> txn.Result:

@@ -96,8 +96,14 @@ def range(prefix: Data | None = None, *, start: Data | None = None, end: Data | 
 
 def delete_range(prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None) -> kv.Operation:
     if prefix is None and start is None and end is None:
-        raise ValueError('delete_range needs a prefix, a start or an end; the prefix "" deletes every key')
+        raise ValueError("delete_range needs a prefix, a start or an end; to delete every key, call delete_all")
+    if any(each is not None and not to_bytes(each) for each in (prefix, start, end)):
+        raise ValueError("the prefix, start or end is empty; leave out an open bound, or call delete_all to delete every key")
     return kv.Operation(delete_range=kv.DeleteRangeRequest(**select(prefix, start, end)))
+
+
+def delete_all() -> kv.Operation:
+    return kv.Operation(delete_range=kv.DeleteRangeRequest(prefix=b""))
 
 
 def _result(response: kv.TransactResponse) -> Result:
