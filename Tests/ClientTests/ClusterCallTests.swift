@@ -254,7 +254,49 @@ struct ClusterCallTests {
         let client = Client.of([members[0]])
         let response = try await client.transferLeadership(to: "n2")
         #expect(response.status == .ok)
-        #expect(members.map(\.calls) == [["TransferLeadership"], ["TransferLeadership"]])
+        #expect(members.map(\.calls) == [["TransferLeadership", "Status"], ["TransferLeadership"]])
+        await client.close()
+    }
+
+    @Test("A leader hint that leads to another cluster is not followed")
+    func strayHint() async throws {
+        let members = try await cluster(2)
+        defer { members.forEach { $0.stop() } }
+        members[0].change { $0.leaderAddress = members[1].address }
+        members[0].leads = false
+        members[1].change { $0.clusterID = 2 }
+        let client = Client.of([members[0]]) { $0.timeout = .seconds(1) }
+        let response = try? await client.transferLeadership(to: "n2")
+        #expect(response?.status != .ok && members[1].calls.isEmpty)
+        await client.close()
+    }
+
+    @Test("A learned address shows its cluster ID again on each connection")
+    func addressChangesHands() async throws {
+        let members = try await cluster(2)
+        defer { members[0].stop() }
+        let client = Client.of([members[0]])
+        #expect(await client.statusOfAll().map(\.hasAnswered) == [true, true])
+        members[1].stop()
+        let other = try await FakeMember(port: members[1].port)
+        defer { other.stop() }
+        other.change { $0.clusterID = 2 }
+        while await client.statusOfAll().last?.otherCluster != 2, other.calls.isEmpty { try await Task.sleep(for: .milliseconds(20)) }
+        #expect(other.calls.isEmpty)
+        await client.close()
+    }
+
+    @Test("A transaction refuses to delete every key, which takes a call of its own")
+    func emptyPrefix() async throws {
+        let members = try await cluster(1)
+        defer { members.forEach { $0.stop() } }
+        let client = Client.of(members)
+        try await client.set("k", .data("one"))
+        let everything = Operation.deleteRange(.prefix(""))
+        for operation in [everything, .transact(Transaction([], otherwise: [everything]))] {
+            await #expect(throws: ClientError.self) { try await client.transact(if: [], then: [operation]) }
+        }
+        #expect(try await client.deleteAll() == 1)
         await client.close()
     }
 }

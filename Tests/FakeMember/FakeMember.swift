@@ -93,7 +93,10 @@ public final class FakeMember: @unchecked Sendable {
         self.store = store
         thread = LoopThread(name: name)
         thread.start()
-        status.withLock { $0.name = name }
+        status.withLock {
+            $0.name = name
+            $0.clusterID = 1
+        }
         self.port = try await withCheckedThrowingContinuation { continuation in
             thread.loop.perform { continuation.resume(with: Result { try self.start(port) }) }
         }
@@ -125,6 +128,11 @@ public final class FakeMember: @unchecked Sendable {
         }
         unary(Wire.Path.clusterSetHistory) { [unowned self] _, message in
             try encode(store.apply(try codec.decodeHistoryChange(message).encode(), kind: .historyLimits))
+        }
+        server.register("/grpc.health.v1.Health/Check") { [unowned self] call, _ in
+            var trailers = Metadata()
+            trailers.add(HealthService.clusterField, "\(status.withLock { $0.clusterID })")
+            call.reply(Bytes(), trailers: trailers)
         }
         unary(Wire.Path.clusterStatus) { [unowned self] _, _ in codec.encode(status.withLock { $0 }) }
         unary(Wire.Path.clusterSetMember) { [unowned self] _, _ in codec.encode(Wire.ChangeResponse(status: .ok)) }

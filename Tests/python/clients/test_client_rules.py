@@ -11,6 +11,7 @@ import python_package
 from client_drivers import scenario
 from client_relay import Relay
 from expect import eventually
+from members import Daemon
 from rig import free_address
 from tls import Certificates, SecureCluster
 
@@ -395,6 +396,31 @@ def test_tls_checks_the_name_and_a_certificate_that_fails_ends_the_call_at_once(
         for name, ca in ("other.test", files["ca"]), ("store.test", stranger):
             client = me.connect(endpoints=[f"{name}:{port}"], timeout=FOREVER, **files | {"ca": ca})
             assert "certificate" in client.start("get", key="k").fails("Unavailable", "Refused").lower()
+
+
+@scenario(rule=10)
+def test_a_client_that_loses_its_member_does_not_go_on_in_another_cluster(me, cluster, db):
+    # As through a tunnel: from here, the member's own address leads to another cluster.
+    far = Daemon(cluster, f"far-{me.name}", ["--advertise", cluster[0].endpoint]).start().wait_until_ready()
+    client = me.connect(far, timeout=5)
+    client.call("set", key=me.name, value="far")
+    far.kill()
+    client.start("set", key=me.name, value="astray").fails("Unavailable", "OutcomeUnknown")
+    assert db.get(me.name) is None
+
+
+@scenario(rule=11, cli="its grammar has tests of its own")
+def test_only_a_call_of_its_own_deletes_every_key(me, cluster, db):
+    client = me.connect()
+    client.call("set", key=f"{me.name}/k", value="x")
+    client.call("set", key=me.name, value="x")
+    assert "empty" in client.start("delete_prefix", prefix="").fails("Refused", "Error")
+    assert "name" in client.start("lock", name="", ttl=10).fails("Refused", "Error")
+    client.call("delete_prefix", prefix=f"{me.name}/")
+    assert db.keys(me.name) == [me.name.encode()]
+    me.together(lambda: None)
+    client.call("delete_all")
+    assert db.count() == 0
 
 
 @scenario(rule=None, **NO_RECIPES)

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.cluster(failover=True)
 def shows_the_verdict(page, cluster, member, title):
     def agrees():
         told = cluster.json("status", at=[member])["health"]
-        # The command line also reaches a rival's members, so it may quote another one.
+        # The command line also reaches the other members, so it may quote one of them.
         has_reason = "belongs to cluster" in page.text("#summary") if told["rival"] else page.text("#summary") == told["reason"]
         return has_reason and page.text("#health h2") == told["title"] == title and page.text("#advice") == told["advice"]
     page.until(agrees, lambda: page.text("#health"))
