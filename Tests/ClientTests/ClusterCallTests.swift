@@ -288,9 +288,11 @@ struct ClusterCallTests {
 
     @Test("A transaction refuses to delete every key, which takes a call of its own")
     func emptyPrefix() async throws {
-        let members = try await cluster(1)
-        defer { members.forEach { $0.stop() } }
-        let client = Client.of(members)
+        let store = FakeStore()
+        store.keepHistory()
+        let member = try await FakeMember(store: store)
+        defer { member.stop() }
+        let client = Client.of([member])
         try await client.set("k", .data("one"))
         let everything = Operation.deleteRange(.prefix(""))
         for operation in [everything, .transact(Transaction([], otherwise: [everything]))] {
