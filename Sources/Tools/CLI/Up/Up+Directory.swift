@@ -49,18 +49,6 @@ func readSmallFile(_ path: String) throws(Failure) -> [UInt8]? {
     do { return try TextReader(descriptor, named: path).remainingText(limit: 1 << 20) } catch { throw Failure(error.message) }
 }
 
-/// Writes a small file as a whole: a reader sees the old or the new one.
-package func writeSmallFile(_ path: String, _ text: String, mode: mode_t = 0o644) throws(Failure) {
-    let draft = path + ".new"
-    let descriptor = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode)
-    guard descriptor >= 0 else { throw Failure(cannot: "write", draft) }
-    let bytes = Array(text.utf8)
-    let count = write(descriptor, bytes, bytes.count)
-    let isSynced = fsync(descriptor) == 0
-    close(descriptor)
-    guard count == bytes.count, isSynced, rename(draft, path) == 0 else { throw Failure(cannot: "write", path) }
-}
-
 /// Gives a socket an IPv4 address; 0, or the error's number.
 package func bindSocket(_ descriptor: Int32, to address: Endpoint) -> Int32 {
     var target = sockaddr_in()

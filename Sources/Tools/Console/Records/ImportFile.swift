@@ -1,3 +1,4 @@
+import Base
 import Glibc
 
 /// An input that can be read twice, in chunks of UTF-8. Standard input or a pipe is first copied to an unlinked temporary file.
@@ -29,11 +30,9 @@ package final class ImportFile {
     private func spool(_ source: TextReader) throws(Failure) {
         let directory = getenv("TMPDIR").flatMap { $0.pointee == 0 ? nil : String(cString: $0) } ?? "/var/tmp"
         let label = "temporary file in \(directory) ($TMPDIR)"
-        var template = Array("\(directory)/swiftwater-import-XXXXXX".utf8CString)
-        var copy = mkstemp(&template)
+        var copy = DraftFile.openUnnamed(in: directory)
         guard copy >= 0 else { throw Failure("create", on: label) }
         defer { close(copy) }
-        unlink(template)
         let bar = ProgressBar()
         reader = source
         while case let chunk = try nextChunk(), !chunk.isEmpty {
@@ -43,6 +42,9 @@ package final class ImportFile {
         }
         swap(&descriptor, &copy)
     }
+
+    /// Up to `count` bytes from the start.
+    package func start(count: Int) -> Bytes { Bytes(capacity: count) { max(0, pread(descriptor, $0.baseAddress, $0.count, 0)) } }
 
     /// Starts a pass.
     func rewind() throws(Failure) {

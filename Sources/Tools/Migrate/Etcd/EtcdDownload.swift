@@ -20,10 +20,9 @@ final class EtcdDownload: Sendable {
         while !DiskPath(directory + "/").isFolder, directory != "." {
             directory = directory.lastIndex(of: "/").map { String(directory[..<$0]) } ?? "."
         }
-        path = "\(directory)/.etcd-snapshot-\(UInt64.random(in: 0 ... .max))"
-        descriptor = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        path = "temporary file in \(directory)"
+        descriptor = DraftFile.openUnnamed(in: directory)
         guard descriptor >= 0 else { throw Failure("open", on: path) }
-        unlink(path)
     }
 
     deinit { close(descriptor) }
