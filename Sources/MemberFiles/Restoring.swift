@@ -8,6 +8,7 @@ import LogFormat
 import Platform
 import Start
 import Storage
+import Synchronization
 
 /// Makes the data directory of a new cluster's first member out of a keyspace that came from a backup. Blocking.
 ///
@@ -25,6 +26,12 @@ public struct Restoring: Sendable {
     public let followCode: FollowCode
     /// Nil unless the data is that of another Swiftwater cluster.
     private let record: StartRecord?
+    private let pending = Pending()
+
+    /// The draft that `abandon` must remove. The lock is held while a draft is created or put in place.
+    private final class Pending: Sendable {
+        let state = Mutex((draft: String?.none, isAbandoned: false))
+    }
 
     /// - Parameters:
     ///   - index: the last entry that the old cluster is known to have had.
@@ -65,6 +72,8 @@ public struct Restoring: Sendable {
     private static func objection(to directory: RealDirectory, at path: String) -> String? {
         do throws(DiskError) {
             let names = try directory.foreignNames() + directory.list().map(\.file.name)
+            // The directory is locked, so a draft in it is that of a restore that was killed.
+            if names == [draftName] { return nil }
             if names.contains(draftName) { return "\(path) holds an interrupted restore: empty it and restore again" }
             return names.first.map { "\(path) is not empty (it holds '\($0)'): restore into a new or empty directory" }
         } catch {
@@ -73,32 +82,65 @@ public struct Restoring: Sendable {
     }
 
     private static let draftName = "restoring"
+    private static var interruption: StartFailure { .usage("the restore was interrupted") }
 
     /// Writes a draft, and puts it in place when all of it is on disk. `revision` is that of `Keyspace.beginAnew`.
     public func make(_ path: String, of keyspace: consuming Keyspace, revision: UInt64?) throws(StartFailure) {
         let path = Self.trimmed(path)
         keyspace.beginAnew(at: base, revision: revision)
-        if Self.exists(path) { try make(inside: path, keyspace) } else { try make(new: path, keyspace) }
-        do { if let record { try record.save(in: path) } } catch { throw .directory(error) }
+        var existing: RealDirectory?
+        if Self.exists(path) {
+            do { existing = try RealDirectory(path: path) } catch { throw .directory(error) }
+            if let existing, let objection = Self.objection(to: existing, at: path) { throw .usage(objection) }
+        }
+        let draft = path + (existing == nil ? "." : "/") + Self.draftName
+        let directory = try open(draft: draft)
+        defer { withExtendedLifetime((existing, directory)) { removeDraft() } }
+        let files = try fill(directory, keyspace)
+        try pending.state.withLock { (state) throws(StartFailure) in
+            guard !state.isAbandoned else { throw Self.interruption }
+            if existing == nil { try Self.move(draft, to: path) } else { try Self.move(files, from: draft, into: path) }
+            do throws(RealDirectory.Failure) { if let record { try record.save(in: path) } } catch { throw .directory(error) }
+        }
     }
 
-    private func make(new path: String, _ keyspace: consuming Keyspace) throws(StartFailure) {
-        let draft = "\(path).\(Self.draftName)"
-        guard !Self.exists(draft) else { throw .usage("\(draft) exists: remove it, unless another restore is running") }
-        defer { Self.remove(draft) }
-        _ = try fill(draft, keyspace)
+    /// Removes the draft of a `make` that runs on another thread, which then fails. A draft that is being put in place is completed.
+    public func abandon() {
+        pending.state.withLock { $0.isAbandoned = true }
+        removeDraft()
+    }
+
+    private func removeDraft() {
+        pending.state.withLock { state in
+            guard let draft = state.draft.take() else { return }
+            // `make` may add a file until the folder is gone.
+            for _ in 0..<100 where Self.exists(draft) {
+                Self.empty(draft)
+                rmdir(draft)
+            }
+        }
+    }
+
+    /// Takes over the draft of a restore that was killed. One that still runs has it locked.
+    private func open(draft: String) throws(StartFailure) -> RealDirectory {
+        try pending.state.withLock { (state) throws(StartFailure) in
+            guard !state.isAbandoned else { throw Self.interruption }
+            guard StartRecord(in: draft) == nil else { throw .usage("\(draft) is in the way, and a member has run there: move it") }
+            let directory: RealDirectory
+            do throws(RealDirectory.Failure) { directory = try RealDirectory(path: draft) } catch { throw .directory(error) }
+            state.draft = draft
+            Self.empty(draft)
+            return directory
+        }
+    }
+
+    private static func move(_ draft: String, to path: String) throws(StartFailure) {
         guard rename(draft, path) == 0 else { throw .disk(DiskError(errno, from: "rename", nil)) }
         do { try RealDirectory.syncParent(of: path) } catch { throw .disk(error) }
     }
 
     /// A mount point cannot be replaced, so the files move into it one by one. The identity moves last: until then no member starts there.
-    private func make(inside path: String, _ keyspace: consuming Keyspace) throws(StartFailure) {
-        let locked: RealDirectory
-        do { locked = try RealDirectory(path: path) } catch { throw .directory(error) }
-        if let objection = Self.objection(to: locked, at: path) { throw .usage(objection) }
-        let draft = "\(path)/\(Self.draftName)"
-        defer { withExtendedLifetime(locked) { Self.remove(draft) } }
-        let files = try fill(draft, keyspace)
+    private static func move(_ files: [DiskFile], from draft: String, into path: String) throws(StartFailure) {
         let identities: [DiskFile] = [.identity, .identityCopy].filter(files.contains)
         for file in files.filter({ !identities.contains($0) }) + identities {
             guard rename("\(draft)/\(file.name)", "\(path)/\(file.name)") == 0 else { throw .disk(DiskError(errno, from: "rename", file)) }
@@ -113,25 +155,15 @@ public struct Restoring: Sendable {
     }
 
     /// Returns the files that it made.
-    private func fill(_ path: String, _ keyspace: consuming Keyspace) throws(StartFailure) -> [DiskFile] {
-        let directory: RealDirectory
-        do { directory = try RealDirectory(path: path) } catch { throw .directory(error) }
+    private func fill(_ directory: RealDirectory, _ keyspace: consuming Keyspace) throws(StartFailure) -> [DiskFile] {
         let configuration = Self.configuration(member, name, address).encode()
         let identity = Identity(member: member, name: name, cluster: cluster, configuration: configuration)
         do { try RestoredCluster.fill(directory, as: identity, with: consume keyspace) } catch { throw .recovery(error) }
         do { return try directory.list().map(\.file) } catch { throw .disk(error) }
     }
 
-    /// What was made of a directory that is not to be. What cannot be removed stays: the next restore names it.
-    private static func remove(_ path: String) {
-        guard let directory = opendir(path) else { return }
-        while let record = readdir(directory) {
-            let name = withUnsafePointer(to: &record.pointee.d_name) {
-                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            if DiskFile(name: name) != nil { unlinkat(dirfd(directory), name, 0) }
-        }
-        closedir(directory)
-        rmdir(path)
+    /// Removes only a member's files.
+    private static func empty(_ draft: String) {
+        for name in DiskPath(draft).fileNames where DiskFile(name: name) != nil { unlink("\(draft)/\(name)") }
     }
 }

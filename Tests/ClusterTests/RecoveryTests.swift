@@ -95,7 +95,7 @@ extension WithoutIOThreads {
                     let said = try await fresh.swiftwater(
                         [
                             "restore", cluster.data(of: "n1").path, "--data-dir", fresh.data(of: "n1").path, "--advertise",
-                            fresh.endpoint(of: "n1"),
+                            fresh.endpoint(of: "n1"), "--accept-loss",
                         ])
                     #expect(said.status == 0 && said.text.contains("DAMAGED: segment-0000000000000001.log"), "\(said.text)")
                     try fresh.start("n1")

@@ -18,7 +18,7 @@ public enum RestoredCluster {
     public static func base(behind index: Index, nowMs: UInt64) -> Index { Index(max(nowMs * 1000, index.rawValue + 10_000_000_000)) }
 
     /// Whether a log with this index continues a restore. Otherwise it would take 30 years at a million entries a second.
-    static func isRestored(_ index: Index) -> Bool { index.rawValue >= 1_000_000_000_000_000 }
+    public static func isRestored(_ index: Index) -> Bool { index.rawValue >= 1_000_000_000_000_000 }
 
     /// Writes a member's first snapshot. `keyspace` must have begun anew at the log's base, or ended its replay there.
     public static func fill(

@@ -20,7 +20,8 @@ struct CertsArguments: ParsableCommand {
             certificates, so keep it off the members. Any other authority works too, if each member certificate has the member's name as its \
             common name and allows both server and client authentication.
 
-            Members reload these files when they change. To renew a certificate, issue it again and copy it over the old one.
+            Members reload these files when they change. To renew a certificate, issue it again and copy it over the old one. \
+            Replacing a key for any other reason, such as a member's with a client's, needs --accept-loss.
             """)
 
     enum Action: String, Subcommand { case ca, member, client, revoke, show }
@@ -31,6 +32,7 @@ struct CertsArguments: ParsableCommand {
     @Option(help: "Validity in days (default: 3650 for an authority, otherwise 365).") var days: Int?
     @Option(help: ArgumentHelp("Restrict a member certificate to one cluster, when clusters share an authority.", valueName: "NAME"))
     var cluster: String?
+    @OptionGroup var loss: LossGuard
 }
 
 extension CertsArguments: Tool {
@@ -38,6 +40,9 @@ extension CertsArguments: Tool {
         try check()
         do throws(Failure) {
             let directory = CertificateDirectory(path: dir)
+            if let lost = lostKey(in: directory) {
+                try loss.check(lost, remedy: action == .ca ? "choose another --dir" : "choose another name")
+            }
             let lines =
                 switch action {
                 case .ca: try directory.makeAuthority(words.first ?? "swiftwater", days: days ?? 3650)
@@ -53,6 +58,20 @@ extension CertsArguments: Tool {
         } catch {
             return error.printed
         }
+    }
+
+    /// Describes the private key that this command would replace, unless it renews that key's certificate.
+    private func lostKey(in directory: CertificateDirectory) -> String? {
+        guard action != .revoke, action != .show else { return nil }
+        let name = action == .ca ? "ca" : words[0]
+        // `CertificateDirectory` never replaces an authority that has its certificate.
+        let isRefusedAnyway = name == "ca" && (directory.hasAuthority || action != .ca)
+        guard !isRefusedAnyway, access(directory.key(name), F_OK) == 0 else { return nil }
+        guard let old = (try? CertificateReport.all(in: directory.certificate(name)))?.first else {
+            return "\(directory.key(name)) would be replaced, and \(directory.certificate(name)) is missing or unreadable"
+        }
+        guard old.kind != action.rawValue || old.certificate.name != name else { return nil }
+        return "\(directory.key(name)) would be replaced, and belongs to the \(old.kind) '\(old.certificate.name)'"
     }
 
     private func check() throws(UsageError) {

@@ -4,7 +4,6 @@ import CLI
 import Client
 import Console
 import EventLoop
-import Glibc
 import Keyspace
 import MemberFiles
 import Synchronization
@@ -21,7 +20,11 @@ struct BackupArguments: ParsableCommand {
             complete and synced. With -, the backup goes to standard output and the summary to standard error.
 
             A normal backup requires a quorum. Without one, --allow-stale saves the state that the responding member has applied. --from \
-            reads a stopped member's data directory, even a damaged one, and reports what may be missing.
+            reads a stopped member's data directory. If that has lost entries, the command names them and exits with 65, unless you \
+            pass --accept-loss.
+
+            FILE may be missing, empty, or an earlier backup of this cluster. After a restore or a rebuild, the earlier cluster's backup \
+            is kept as FILE.CLUSTER-ENTRY. Replacing any other file needs --accept-loss.
 
             Use swiftwater restore to create a cluster from a backup, and swiftwater inspect to verify one. Exits with 74 if FILE cannot \
             be written.
@@ -31,6 +34,7 @@ struct BackupArguments: ParsableCommand {
     @Option(help: ArgumentHelp("Back up a stopped member's data directory instead of a running cluster.", valueName: "DATA-DIR"))
     var from: String?
     @Flag(help: "Without a majority, save what one member has applied.") var allowStale = false
+    @OptionGroup var loss: LossGuard
 }
 
 extension BackupArguments: Tool {
@@ -40,25 +44,26 @@ extension BackupArguments: Tool {
         // Before anything is written: whom to ask.
         guard from == nil || !allowStale else { throw UsageError("--allow-stale and --from cannot be combined") }
         let client = from == nil ? try client(in: program, connection) : nil
-        let isPiped = file == "-" || file == "/dev/stdout"
+        let isPiped = OutputFile.isStandardOutput(file)
         let target: BackupTarget
-        do { target = try BackupTarget(path: isPiped ? nil : file, hasSum: allowStale) } catch { return error.printed }
+        do { target = try BackupTarget(file, hasSum: allowStale, loss) } catch { return error.printed }
+        defer { target.file.discard() }
         do throws(Failure) {
             let began = Loop.now
             var remarks = allowStale ? ["if the member had no majority, the last acknowledged writes may be missing"] : []
             if let client {
                 if let failure = fetch(client, into: target, connection) { return failure }
             } else if let path = from {
-                let member = try StoppedMember(StoreLocation.memberFolder(of: path))
+                let member = try StoppedMember.read(StoreLocation.memberFolder(of: path), loss)
                 member.copy(to: target)
                 remarks = member.remarks
             }
             var summary = try target.finish()
+            remarks += try target.file.commit(BackupOrigin(head: summary.head, content: summary.content), loss)
             summary.milliseconds = (Loop.now - began).milliseconds
-            let lines = connection.output == .json ? [summary.json.text] : summary.lines(isPiped ? nil : file) + remarks
+            let lines = connection.output == .json ? [summary.json(warnings: remarks).text] : summary.lines(isPiped ? nil : file) + remarks
             return isPiped ? Printed(errors: lines.map { $0 + "\n" }.joined()) : Printed(lines: lines)
         } catch {
-            target.giveUp()
             return error.printed
         }
     }
@@ -92,7 +97,6 @@ extension BackupArguments: Tool {
         target.bar.clear()
         // What is wrong with the file is told when it is finished.
         guard let failure, target.problem == nil else { return nil }
-        target.giveUp()
         let style: Style = connection.output == .json ? .json : .plain
         var printed = Runner(client: client, style: style, write: writeAll).printed(failure)
         if style == .plain, printed.code == .noAnswer {
@@ -105,43 +109,20 @@ extension BackupArguments: Tool {
 /// Where a backup goes: bytes are checked and written as they come.
 final class BackupTarget: Sendable {
     let bar = ProgressBar()
-    /// The file's own name; nil for a pipe.
-    private let path: String?
-    /// For errors.
-    private let name: String
-    private let descriptor: Int32
+    let file: OutputFile
+    private let loss: LossGuard
     private struct State: ~Copyable {
         var decoder = BackupDecoder(checking: ())
         var problem: Failure?
     }
     private let state = Mutex(State())
 
-    /// Standard output, or a file, which has another name until it is whole. `hasSum`: the backup ends with a SHA-256.
-    init(path: String?, hasSum: Bool) throws(Failure) {
+    /// `hasSum`: the backup ends with a SHA-256.
+    init(_ path: String, hasSum: Bool, _ loss: LossGuard) throws(Failure) {
+        file = try OutputFile(path, followsLink: false)
+        self.loss = loss
         if hasSum { state.withLock { $0.decoder.sum = SHA256() } }
-        guard let path else {
-            (self.path, name, descriptor) = (nil, "standard output", STDOUT_FILENO)
-            return
-        }
-        // A rename would replace the device or pipe itself.
-        var status = stat()
-        if stat(path, &status) == 0, [S_IFCHR, S_IFIFO].contains(status.st_mode & S_IFMT) {
-            (self.path, name, descriptor) = (nil, path, open(path, O_WRONLY | O_CLOEXEC))
-            guard descriptor >= 0 else { throw Failure("open", on: path) }
-            return
-        }
-        (self.path, name) = (path, Self.draft(path))
-        let draft = Self.draft(path)
-        descriptor = open(draft, O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw Failure("open", on: draft) }
-        guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
-            close(descriptor)
-            throw Failure("\(draft) is being written by another backup", code: .unavailable)
-        }
-        guard ftruncate(descriptor, 0) == 0 else { throw Failure("ftruncate", on: draft) }
     }
-
-    private static func draft(_ path: String) -> String { path + ".partial" }
 
     var problem: Failure? { state.withLock { $0.problem } }
 
@@ -150,10 +131,11 @@ final class BackupTarget: Sendable {
         state.withLock { state in
             for piece in pieces {
                 do throws(Failure) {
+                    let hadOrigin = state.decoder.origin != nil
                     do throws(BackupFault) { try state.decoder.feed(piece.data) } catch { throw Self.damaged(error) }
-                    guard write(piece.data.array, to: descriptor) else {
-                        throw Failure("write", on: name)
-                    }
+                    // A refusal need not wait for the whole transfer.
+                    if !hadOrigin, let origin = state.decoder.origin { _ = try file.checkReplacement(by: origin, loss) }
+                    try file.append(piece.data.array)
                 } catch {
                     state.problem = error
                     return false
@@ -166,10 +148,10 @@ final class BackupTarget: Sendable {
         }
     }
 
-    /// All of it came: it is checked as a whole, synced, and gets its name.
+    /// All of it came: it is checked as a whole.
     func finish() throws(Failure) -> BackupSummary {
         if let problem { throw problem }
-        let summary = try state.withLock { (state) throws(Failure) in
+        return try state.withLock { (state) throws(Failure) in
             do throws(BackupFault) {
                 let content = try state.decoder.finishChecking()
                 return try BackupSummary(state.decoder, content)
@@ -177,33 +159,10 @@ final class BackupTarget: Sendable {
                 throw Self.damaged(error)
             }
         }
-        guard let path else { return summary }
-        let draft = Self.draft(path)
-        guard fsync(descriptor) == 0 else { throw Failure("fsync", on: draft) }
-        guard rename(draft, path) == 0 else { throw Failure("rename", on: draft) }
-        close(descriptor)
-        try Self.syncDirectory(of: path)
-        return summary
     }
 
     private static func damaged(_ fault: BackupFault) -> Failure {
         Failure("the member sent an invalid backup: \(fault)", code: .damaged)
-    }
-
-    static func syncDirectory(of path: String) throws(Failure) {
-        let slash = path.lastIndex(of: "/")
-        let parent = slash.map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? "."
-        let number = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard number >= 0 else { throw Failure("open", on: parent) }
-        defer { close(number) }
-        guard fsync(number) == 0 else { throw Failure("fsync", on: parent) }
-    }
-
-    /// What came of it is removed.
-    func giveUp() {
-        guard let path else { return }
-        unlink(Self.draft(path))
-        close(descriptor)
     }
 }
 
@@ -243,5 +202,8 @@ struct BackupSummary: Equatable {
         ]
     }
 
-    var json: JSONText { .of(fields + (milliseconds.map { [("milliseconds", $0)] } ?? [])) }
+    var json: JSONText { .of(fields) }
+
+    /// For the command that made the backup.
+    func json(warnings: [String]) -> JSONText { .of(fields + [("milliseconds", milliseconds), ("warnings", warnings)]) }
 }

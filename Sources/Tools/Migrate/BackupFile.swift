@@ -29,16 +29,32 @@ final class BackupFile {
         guard descriptor >= 0 else { throw Self.unreadable(name) }
         var status = stat()
         size = !isPiped && fstat(descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFREG ? UInt64(status.st_size) : nil
-        while start.count < BackupFormat.headBytes, let piece = try nextPiece() { start = start.appending(piece) }
+        while start.count < Compression.startBytes, let piece = try nextPiece() { start = start.appending(piece) }
+        // A key may hold a tar file, so only a file in no known format counts as packed.
+        let isKnown = isEtcdSnapshot || start.hasPrefix("SWbk")
+        if !isKnown, let refusal = Compression.refusal(of: name, startingWith: start) { throw Failure(refusal, code: .damaged) }
     }
 
     deinit { close(descriptor) }
 
     var isEtcdSnapshot: Bool { BoltFile.begins(start) }
+    var isExport: Bool { start.hasPrefix(ExportFormat.start) }
+
+    /// Reads only the headers of a file. Nil if Swiftwater did not write it.
+    func origin() throws -> BackupOrigin? {
+        if isEtcdSnapshot { return try EtcdFile.origin(of: BoltFile(name)) }
+        var decoder = BackupDecoder(checking: ())
+        try decoder.feed(start)
+        while decoder.contentHead == nil, let piece = try nextPiece() { try decoder.feed(piece) }
+        // The decoder holds the last bytes back, and those may be all of a small backup.
+        if decoder.contentHead == nil { try decoder.finishChecking() }
+        return decoder.origin
+    }
+
+    var isPipe: Bool { size == nil }
 
     /// A bbolt file needs random access, so a pipe is first copied to a temporary file near `directory`.
     func etcdSnapshot(bufferedNear directory: String) throws(Failure) -> BoltFile {
-        guard size == nil else { return try BoltFile.at(name) }
         let copy = try EtcdDownload(near: directory)
         try forEachPiece { (piece) throws(Failure) in try copy.append(piece) }
         return try copy.file(named: name)
@@ -96,5 +112,13 @@ final class BackupFile {
             }
         }
         return piece.isEmpty ? nil : piece.compacted()
+    }
+}
+
+extension BackupDecoder {
+    /// Nil until both headers have been read.
+    var origin: BackupOrigin? {
+        guard let head, let contentHead else { return nil }
+        return BackupOrigin(head: head, content: contentHead)
     }
 }

@@ -17,12 +17,14 @@ struct ImportArguments: ParsableCommand {
             export. The whole file is validated first: a malformed file is reported by line, with exit status 65, and nothing is \
             written. Piped input is buffered in $TMPDIR (default: /var/tmp).
 
-            Existing keys are overwritten, and the last record for a key wins. Leases are not imported: leased keys become permanent \
-            unless you pass --leased skip. The import is not atomic; if it fails, it lists the records that were written.
+            Existing keys are overwritten, and the last record for a key wins. Leases are not imported, so a file with leased keys \
+            needs --leased skip to omit them, or --leased keep to make them permanent. A listing from etcdctl's --keys-only or --limit, \
+            or one with Consul's flags, needs --accept-loss. The import is not atomic; if it fails, it lists the records that were written.
 
             --from-etcd creates the data directory of a new cluster's first member, like swiftwater restore. SOURCE is a running etcd \
-            (HOST:PORT,…) or a file from etcdctl snapshot save. Keys keep their values, leases, revisions and versions. Users, roles and \
-            passwords are imported too, and authentication stays enabled if it was.
+            (HOST:PORT,…), a file from etcdctl snapshot save, or the data directory of a stopped etcd, whose log is replayed. Keys \
+            keep their values, leases, revisions and versions. Users, roles and passwords are imported too, and authentication \
+            stays enabled if it was.
 
             With --follow, the store starts read-only at etcd's revision. swiftwater mirror then replicates changes from etcd and \
             switches over without losing a write. Clients resume from their last revision.
@@ -33,15 +35,17 @@ struct ImportArguments: ParsableCommand {
 
     @Option(help: ArgumentHelp("JSON export to load; - for standard input.", valueName: "FILE")) var file: String?
     @Flag(help: "With --file: check the file against the cluster's limits and permissions, and write nothing.") var dryRun = false
-    @Option(help: ArgumentHelp("With --file: how to treat leased keys (default: keep).", valueName: "ACTION"))
+    @Option(help: ArgumentHelp("With --file: how to treat leased keys. Required if the file has any.", valueName: "ACTION"))
     var leased: KeyImport.LeasedKeys?
-    @Option(help: ArgumentHelp("etcd endpoints, or an etcd snapshot file.", valueName: "SOURCE")) var fromEtcd: String?
+    @Option(help: ArgumentHelp("etcd endpoints, a snapshot file, or a stopped etcd's data directory.", valueName: "SOURCE")) var fromEtcd:
+        String?
     @Flag(help: "Follow etcd until swiftwater mirror --switch-over.") var follow = false
     @Option(help: ArgumentHelp("The new member's data directory.", valueName: "DIR")) var dataDir: String?
     @Option(help: ArgumentHelp("The new member's name (default: n1).", valueName: "NAME")) var name: String?
     @Option(help: ArgumentHelp("The new member's advertised address (default: 127.0.0.1:7401).", valueName: "HOST:PORT"))
     var advertise: String?
     @OptionGroup var access: EtcdAccess
+    @OptionGroup var loss: LossGuard
 }
 
 extension ImportArguments: Tool {
@@ -58,7 +62,7 @@ extension ImportArguments: Tool {
                 throw UsageError(
                     "--file writes to a running cluster and cannot be combined with --from-etcd or its options", hint: Self.forms)
             }
-            let keys = KeyImport(path: file, leased: leased ?? .keep, isDryRun: dryRun, isJSON: connection.output == .json)
+            let keys = KeyImport(path: file, leased: leased, loss: loss, isDryRun: dryRun, isJSON: connection.output == .json)
             guard dryRun else { return keys.run(try program.client(connection)) }
             if try program.lacksAuthority(connection) { return keys.checkFileAlone(because: "https:// needs --ca") }
             var connection = connection
@@ -80,10 +84,13 @@ extension ImportArguments: Tool {
             etcd = Client(endpoints: try EndpointList(fromEtcd, of: "--from-etcd").endpoints, options: options)
         }
         do throws(Failure) {
-            let file: BoltFile
-            if let etcd { file = try download(from: etcd, near: dataDir) } else { file = try BoltFile.at(path) }
             var keyspace = Keyspace()
-            let source = try RestoreSource(etcd: file, into: &keyspace)
+            let source =
+                if let etcd {
+                    try RestoreSource(etcd: download(from: etcd, near: dataDir), into: &keyspace)
+                } else {
+                    try RestoreSource(etcdAt: path, follows: follow, loss, into: &keyspace)
+                }
             let followed = follow ? (isFile ? "HOST:PORT" : fromEtcd) : nil
             return try target.make(of: keyspace, from: source, followed: followed, connection.output ?? .text)
         } catch {

@@ -21,7 +21,7 @@ struct InspectArguments: ParsableCommand {
         discussion: """
             Shows the member's identity, term, vote, log segments and snapshots, and verifies every checksum. Nothing is modified. A \
             running member locks its directory, so stop it first or inspect a copy. Given a file, verifies that it is a complete backup \
-            or etcd snapshot.
+            or etcd snapshot. Given a stopped etcd's data directory, reads its database and log.
 
             Exits with 0 if everything is intact; 65 if data is missing, damaged or in a newer format (reported by file and offset); 69 \
             if the member is running; 74 on a disk error. With --output json, prints one object per line for each entry of --records, \
@@ -42,9 +42,10 @@ extension InspectArguments: Tool {
             throw UsageError("--from and --limit require --records", hint: "try: swiftwater inspect --help")
         }
         let format = before.output ?? .text
-        if BackupFile.isFile(self.directory) { return Self.inspected(backup: self.directory, format) }
-        let directory: String
-        do { directory = try StoreLocation.memberFolder(of: self.directory) } catch { return error.printed }
+        let location: StoreLocation
+        do { location = try StoreLocation.of(self.directory) } catch { return error.printed }
+        let directory = location.path
+        if BackupFile.isFile(directory) { return Self.inspected(backup: directory, format) }
         let image: ReadOnlyDirectory
         do { image = try ReadOnlyDirectory(path: directory) } catch { return Self.refusal(error).printed }
         var printer = RecordPrinter(format, from: Index(from), limit: limit ?? .max)
@@ -91,7 +92,7 @@ extension InspectArguments: Tool {
 
     private static func inspected(etcd path: String, _ format: OutputFormat) throws(Failure) -> Printed {
         var keyspace = Keyspace()
-        let source = try RestoreSource(etcd: BoltFile.at(path), into: &keyspace)
+        let source = try RestoreSource(etcdAt: path, nil, into: &keyspace)
         guard format == .text else { return Printed(line: source.json.1.text) }
         let summary = "\(path): \(grouped(UInt64(source.keyCount))) keys at revision \(source.revision), from etcd"
         return Printed(lines: [summary, ""] + (source.remarks.isEmpty ? ["everything checks out"] : source.remarks))

@@ -4,7 +4,6 @@ import Base
 import CLI
 import Client
 import Console
-import EtcdFiles
 import Keyspace
 import MemberFiles
 import Platform
@@ -27,11 +26,11 @@ struct RestoreArguments: ParsableCommand {
             SOURCE may be the URL of an archive (swiftwaterd --archive). It is replayed to its end, or to --at or --at-revision. A point \
             that the archive does not hold is refused, with the nearest ones.
 
-            From a data directory, all readable data is recovered, possible losses are reported, and the source is not modified. After \
-            a lost quorum, swiftwater status offers a simpler way, which also finds the best copy.
+            A data directory is not modified. If it has lost entries, the command names them and exits with 65; --accept-loss restores \
+            what is left. After a lost quorum, swiftwater status offers a simpler way, which also finds the best copy.
 
-            SOURCE may also be a file from etcdctl snapshot save, or the data directory of an etcd that was stopped cleanly. To migrate \
-            a running etcd, see swiftwater import --help.
+            SOURCE may also be a file from etcdctl snapshot save, or the data directory of a stopped etcd, whose log is replayed. To \
+            migrate a running etcd, see swiftwater import --help.
             """)
 
     @OptionGroup var input: SourceArguments
@@ -84,6 +83,8 @@ struct FirstMember {
         if let revision, revision >= RevisionClock.exactLimit {
             remarks.append("revisions continue at \(revision): Lua clients such as APISIX round numbers of more than 14 digits")
         }
+        let cleanup = StopCleanup { restoring.abandon() }
+        defer { cleanup.end() }
         do { try restoring.make(directory, of: keyspace, revision: revision) } catch { throw Failure(error) }
         guard format == .text else {
             return Printed(
@@ -131,38 +132,45 @@ struct RestoreSource {
     let json: (String, JSONText)
     /// 0 if it is not known.
     var cluster: ClusterID = 0
-    /// False for a data directory that is known to have lost entries.
-    var isIntact = true
     var lineage: Lineage?
     var archived: Restoration?
 
     var headline: String { "\(grouped(UInt64(keyCount))) keys at revision \(revision), from \(origin)" }
 
     /// Puts what a backup, a snapshot of etcd's or a stopped member's directory holds into `keyspace`.
-    init(_ path: String, bufferedNear directory: String, into keyspace: inout Keyspace) throws(Failure) {
+    init(_ path: String, bufferedNear directory: String, _ loss: LossGuard, into keyspace: inout Keyspace) throws(Failure) {
         let location = try StoreLocation.of(path)
         let path = location.path
-        if case .member = location {
-            var member = try StoppedMember(path)
-            (index, remarks, json) = (member.salvage.index, member.remarks, ("member", member.json))
-            origin = "cluster \(member.cluster) as of entry \(index)"
-            (cluster, isIntact) = (
-                member.cluster, member.salvage.missing.isEmpty && member.salvage.lostThrough == nil && member.unsyncedThrough == nil
-            )
-            lineage = Restoring.lineage(of: member.cluster, in: path)
-            swap(&keyspace, &member.salvage.keyspace)
-        } else {
+        guard case .member = location else {
             let file = try BackupFile(path)
-            if file.isEtcdSnapshot {
+            if !file.isEtcdSnapshot {
+                let summary = try file.read(into: &keyspace)
+                self = RestoreSource(summary, keyspace, remarks: [])
+            } else if file.isPipe {
                 self = try RestoreSource(etcd: try file.etcdSnapshot(bufferedNear: directory), into: &keyspace)
-                return
+            } else {
+                self = try RestoreSource(etcdAt: path, loss, into: &keyspace)
             }
-            let summary = try file.read(into: &keyspace)
-            (index, remarks, json) = (summary.head.index, [], ("backup", summary.json))
-            cluster = summary.head.cluster
-            origin = "cluster \(summary.head.cluster) as of entry \(index)"
+            return
         }
+        var member = try StoppedMember.read(path, loss)
+        (index, remarks, json) = (member.salvage.index, member.remarks, ("member", member.json))
+        origin = "cluster \(member.cluster) as of entry \(index)"
+        cluster = member.cluster
+        lineage = Restoring.lineage(of: member.cluster, in: path)
+        swap(&keyspace, &member.salvage.keyspace)
         (revision, keyCount, timeMs) = (keyspace.revision, keyspace.count, keyspace.logTimeMs)
+    }
+
+    init(_ backup: BackupSummary, _ keyspace: borrowing Keyspace, remarks: [String]) {
+        cluster = backup.head.cluster
+        index = backup.head.index
+        origin = "cluster \(cluster) as of entry \(index)"
+        revision = keyspace.revision
+        keyCount = keyspace.count
+        timeMs = backup.content.timeMs
+        self.remarks = remarks
+        json = ("backup", backup.json)
     }
 
     init(_ found: Restoration, _ keyspace: borrowing Keyspace) {
@@ -175,24 +183,13 @@ struct RestoreSource {
         )
     }
 
-    init(etcd file: consuming BoltFile, into keyspace: inout Keyspace) throws(Failure) {
-        var found = try EtcdFile.load(file)
-        swap(&keyspace, &found.keyspace)
-        (revision, keyCount) = (keyspace.revision, keyspace.count)
-        if let saved = found.origin {
-            (index, timeMs) = (saved.head.index, saved.content.timeMs)
-            cluster = saved.head.cluster
-            origin = "cluster \(saved.head.cluster) as of entry \(index)"
-            (remarks, json) = (found.warnings, ("backup", try BackupSummary(saved, file, isVerified: found.isVerified).json))
-            return
-        }
-        (origin, index, timeMs) = ("etcd", 0, 0)
-        let warnings = [
-            "WARNING: \(file.name) is not from etcdctl snapshot save. If its etcd was killed or is still running, the last acknowledged "
-                + "writes are only in etcd's WAL and are missing here. To include them, start that etcd and save a snapshot",
-            "\(file.name) has no checksum, so damaged values cannot be detected",
-        ]
-        remarks = (found.isVerified ? [] : warnings) + found.warnings
-        json = ("etcd", .of([("revision", revision), ("keys", keyCount), ("verified", found.isVerified)]))
+    init(etcdStore keyspace: borrowing Keyspace, isVerified: Bool, remarks: [String]) {
+        origin = "etcd"
+        index = 0
+        revision = keyspace.revision
+        keyCount = keyspace.count
+        timeMs = 0
+        self.remarks = remarks
+        json = ("etcd", .of([("revision", revision), ("keys", keyCount), ("verified", isVerified)]))
     }
 }

@@ -14,6 +14,7 @@ struct SourceArguments: ParsableArguments {
     var at: String?
     @Option(help: ArgumentHelp("From an archive: the revision to restore.", valueName: "N")) var atRevision: UInt64?
     @OptionGroup var access: ArchiveAccess
+    @OptionGroup var loss: LossGuard
 
     /// Nil unless the source is an archive.
     func point() throws(UsageError) -> RestoreTarget? {
@@ -30,7 +31,7 @@ struct SourceArguments: ParsableArguments {
     func load(
         at point: RestoreTarget?, in program: Program, bufferedNear path: String, into keyspace: inout Keyspace
     ) throws(Failure) -> RestoreSource {
-        guard let point else { return try RestoreSource(source, bufferedNear: path, into: &keyspace) }
+        guard let point else { return try RestoreSource(source, bufferedNear: path, loss, into: &keyspace) }
         let found = try access.restore(source, to: point, in: program, into: &keyspace)
         return RestoreSource(found, keyspace)
     }

@@ -1,3 +1,4 @@
+import CLI
 import Console
 import Disk
 import Base
@@ -16,7 +17,16 @@ struct StoppedMember: ~Copyable {
     /// The member stopped before its slow disk had the committed entries up to here.
     let unsyncedThrough: Index?
 
-    init(_ path: String) throws(Failure) {
+    /// Refuses a directory that has lost entries. A torn tail is no loss, because it was never acknowledged.
+    static func read(_ path: String, _ loss: LossGuard) throws(Failure) -> StoppedMember {
+        let member = try StoppedMember(path)
+        if !member.isIntact {
+            try loss.check(member.remarks.joined(separator: "\n"), remedy: "use another member's directory or a backup", code: .damaged)
+        }
+        return member
+    }
+
+    private init(_ path: String) throws(Failure) {
         self.path = path
         let directory: ReadOnlyDirectory
         do { directory = try ReadOnlyDirectory(path: path) } catch { throw Failure(.directory(error)) }
@@ -32,6 +42,11 @@ struct StoppedMember: ~Copyable {
         let committed = ShortLog.committed(in: path)
         unsyncedThrough = committed > found.index ? committed : nil
         salvage = found
+    }
+
+    private var isIntact: Bool {
+        guard salvage.missing.isEmpty, salvage.lostThrough == nil else { return false }
+        return unsyncedThrough == nil
     }
 
     /// Zero when it is not known.

@@ -113,10 +113,27 @@ def test_leased_keys_become_permanent_or_are_skipped(cluster):
     cluster.cli("set", "--ttl", "1h", "leased", "v")
     content = run(cluster, "export").stdout
     cluster.cli("del", "leased")
+    for words in (), ("--dry-run",), ("--accept-loss",):
+        assert b"--leased skip" in load(cluster, content, *words, status=64).stderr
     load(cluster, content, "--leased", "skip")
     assert exported(cluster) == []
-    assert b"1 key will not expire" in load(cluster, content).stderr
+    assert b"1 key will not expire" in load(cluster, content, "--leased", "keep").stderr
     assert exported(cluster) == [record("leased", "v")]
+
+
+def test_a_listing_that_lacks_data_is_refused_before_any_write(cluster):
+    bare = [{"key": b64(key), "mod_revision": 2} for key in (b"a", b"b")]
+    full = {"kvs": [each | {"value": b64(b"precious")} for each in bare]}
+    for documents, problem in [([{"kvs": bare[:1]}], b"--keys-only"), (bare, b"--keys-only"), ([full, {"kvs": bare}], b"--keys-only"),
+                               ([full | {"more": True}], b"--limit"), ([[{"key": "a", "flags": 7, "value": ""}]], b"flags")]:
+        load(cluster, lines([full]))
+        for words in (), ("--dry-run",), ("--output", "json"):
+            said = load(cluster, lines(documents), *words, status=65).stderr
+            assert problem in said and b"--accept-loss" in said
+        assert exported(cluster) == [record("a", "precious"), record("b", "precious")]
+        assert problem in load(cluster, lines(documents), "--accept-loss").stderr
+    load(cluster, lines([full, {"kvs": bare[:1]}]))
+    assert exported(cluster) == [record("a", ""), record("b", "precious")]
 
 
 @pytest.mark.cluster(members=1, flags=["--max-txn-ops", "128", "--max-request-size", "4KiB"])
@@ -210,10 +227,11 @@ def test_a_failed_export_exits_non_zero_and_keeps_the_previous_file(cluster, tmp
     with open("/dev/full", "wb") as full:
         assert b"No space left" in run(cluster, "export", stdout=full, status=74).stderr
     file = tmp_path / "keys.jsonl"
-    file.write_text("previous")
+    run(cluster, "export", "--file", file)
+    previous = file.read_text()
     cluster.kill()
     run(cluster, "export", "--file", file, "--timeout", "100ms", status=3)
-    assert [path.read_text() for path in tmp_path.iterdir()] == ["previous"]
+    assert [path.read_text() for path in tmp_path.iterdir()] == [previous]
 
 
 def test_du_lists_the_largest_folders_first(cluster):

@@ -37,7 +37,9 @@ public struct BoltFile: ~Copyable {
         var status = stat()
         size = fstat(descriptor, &status) == 0 ? UInt64(status.st_size) : 0
         guard let newest = findMeta() else {
-            throw EtcdFileError("\(name) is not an etcd snapshot, or its header is damaged", code: .damaged)
+            let start = try bytes(at: 0, count: Int(min(size, UInt64(Compression.startBytes))))
+            let packed = Compression.refusal(of: name, startingWith: start)
+            throw EtcdFileError(packed ?? "\(name) is not an etcd snapshot, or its header is damaged", code: .damaged)
         }
         guard newest.pages <= size / UInt64(newest.pageBytes) else {
             throw EtcdFileError("\(name) is truncated at byte \(size)", code: .damaged)

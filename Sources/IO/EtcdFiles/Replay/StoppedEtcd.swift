@@ -63,11 +63,14 @@ public struct StoppedEtcd {
     }
 
     /// Applies the rest of the log to the database's store. That includes uncommitted entries, as it would if this member became leader.
+    /// Entries after `last` are left out.
     public func replay(
-        onto keyspace: inout Keyspace, _ settings: LogReplay.Settings, progress: (Index, StoreSpace) throws(EtcdFileError) -> Void
+        onto keyspace: inout Keyspace, through last: Index = .last, _ settings: LogReplay.Settings,
+        progress: (Index, StoreSpace) throws(EtcdFileError) -> Void
     ) throws(EtcdFileError) {
         var replay = try LogReplay(BoltFile(databasePath), of: log.member, settings)
         try log.forEachEntry(after: applied) { (index, entry) throws(EtcdFileError) in
+            guard index <= last else { return }
             if !entry.changesMembers { try replay.apply(LoggedRequest(entry.data), to: &keyspace) }
             try progress(index, keyspace.space)
         }

@@ -6,6 +6,9 @@ package enum ExportFormat {
     /// Ends a failed export, so that it cannot be imported as if it were complete.
     package static let failureLine = Array((#"{"error":"the export is incomplete"}"# + "\n").utf8)
 
+    /// The first bytes of every export that has a key.
+    package static let start: Bytes = #"{"key":"#
+
     package static func lines(_ entries: [KeyEntry]) -> [UInt8] {
         var writer = ByteWriter()
         for entry in entries {

@@ -38,12 +38,13 @@ package final class RecordReader {
     private var withoutValue = 0
     private var withFlags = 0
     private var isPartial = false
+    private var hasKeysOnlyListing = false
 
     private init(_ file: ImportFile, _ each: @escaping (ImportRecord) throws -> Void) {
         (json, self.each) = (JSONScanner(file), each)
     }
 
-    /// Reads the whole file from its start, and returns warnings about it.
+    /// Reads the whole file from its start, and returns what an import of it would lose.
     package static func read(_ file: ImportFile, _ each: @escaping (ImportRecord) throws(Failure) -> Void) throws(Failure) -> [String] {
         try file.rewind()
         let reader = RecordReader(file, each)
@@ -55,15 +56,15 @@ package final class RecordReader {
         } catch {
             throw error as? Failure ?? Failure("\(error)")
         }
-        return reader.warnings
+        return reader.losses
     }
 
-    private var warnings: [String] {
-        [
-            count == 0 ? "the input is empty or has no keys; check the command that produced it" : nil,
-            isPartial ? "the file is a partial listing: etcdctl was run with --limit" : nil,
-            count > 0 && withoutValue == count ? "every value is empty; etcdctl may have been run with --keys-only" : nil,
-            withFlags > 0 ? "Consul flags are not imported (set on \(countedKeys(withFlags)))" : nil,
+    private var losses: [String] {
+        let isKeysOnly = hasKeysOnlyListing || count > 0 && withoutValue == count
+        return [
+            isPartial ? "the listing is incomplete: etcdctl was run with --limit" : nil,
+            isKeysOnly ? "the listing has no values, as after etcdctl get --keys-only, so its keys would be emptied" : nil,
+            withFlags > 0 ? "Consul's flags cannot be imported, and are set on \(countedKeys(withFlags))" : nil,
         ].compactMap { $0 }
     }
 
@@ -90,7 +91,12 @@ package final class RecordReader {
     private func readEtcdResponse(_ name: String) throws {
         switch name {
         case "header": try json.object { _ in _ = try json.literal() }
-        case "kvs": try json.array { try record(.etcd) }
+        case "kvs":
+            let before = (count: count, withoutValue: withoutValue)
+            try json.array { try record(.etcd) }
+            // A file may have several listings. Among those, a single key without a value is no sign of --keys-only.
+            let listed = count - before.count
+            if listed > 1, withoutValue - before.withoutValue == listed { hasKeysOnlyListing = true }
         case "more": if try json.literal() == "true" { isPartial = true }
         default: _ = try json.literal()
         }

@@ -18,8 +18,8 @@ struct EtcdSnapshotArguments: ParsableCommand {
             etcd or Swiftwater there. The snapshot has keys with their revisions, leases, users and roles, but no history.
 
             Of a cluster's data directories, use the one whose last log entry has the highest term, then the highest index; swiftwater \
-            inspect shows both. A directory that has lost entries is refused with exit status 65. To use what is left of it, run \
-            swiftwater backup --from first.
+            inspect shows both. A directory that has lost entries is refused with exit status 65, unless you pass \
+            --accept-loss. That flag is also needed to replace any FILE but an earlier snapshot or backup of the same cluster.
             """)
 
     @OptionGroup var input: SourceArguments
@@ -34,37 +34,34 @@ extension EtcdSnapshotArguments: Tool {
 
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         let point = try input.point()
-        let target: ExportTarget
-        do { target = try ExportTarget(file) } catch { return error.printed }
+        let target: OutputFile
+        do { target = try OutputFile(file) } catch { return error.printed }
+        defer { target.discard() }
         guard !target.isTerminal else { throw UsageError("a snapshot is binary: name a file, or redirect the output") }
         do throws(Failure) {
             var keyspace = Keyspace()
             let source = try input.load(at: point, in: program, bufferedNear: file, into: &keyspace)
-            guard source.isIntact else {
-                throw Failure(
-                    source.remarks.joined(separator: "\n"),
-                    hint: "use another member's directory, or rescue this one with 'swiftwater backup FILE --from' first", code: .damaged)
-            }
-            try write(keyspace.frozen(), of: source.cluster, to: target)
-            let lines = report(source, keyspace.auth, before.output ?? .text)
+            let remarks = try write(keyspace.frozen(), of: source.cluster, to: target)
+            let warnings = source.remarks + remarks + [keyspace.auth.etcdLockoutWarning].compactMap(\.self)
+            let lines = report(source, warnings, before.output ?? .text)
             return target.isFile ? Printed(lines: lines) : Printed(errors: lines.map { $0 + "\n" }.joined())
         } catch {
-            target.discard()
             return error.printed
         }
     }
 
-    private func write(_ store: FrozenKeyspace, of cluster: ClusterID, to target: ExportTarget) throws(Failure) {
+    /// Returns remarks for the user.
+    private func write(_ store: FrozenKeyspace, of cluster: ClusterID, to target: OutputFile) throws(Failure) -> [String] {
         let content = SnapshotEncoder(store, term: 1, configurationIndex: 0, configuration: Bytes())
         let head = BackupEncoder(content, cluster: cluster, member: 0, takenMs: wallMilliseconds()).head
-        var encoder = EtcdSnapshotEncoder(
-            KeyspaceExport(store), origin: BackupOrigin(head: head, content: content.head), pieceBytes: Self.pieceBytes)
+        let origin = BackupOrigin(head: head, content: content.head)
+        _ = try target.checkReplacement(by: origin, input.loss)
+        var encoder = EtcdSnapshotEncoder(KeyspaceExport(store), origin: origin, pieceBytes: Self.pieceBytes)
         while let piece = encoder.next() { try target.append(piece.array) }
-        try target.commit()
+        return try target.commit(origin, input.loss)
     }
 
-    private func report(_ source: RestoreSource, _ auth: AuthTable, _ format: OutputFormat) -> [String] {
-        let warnings = source.remarks + [auth.etcdLockoutWarning].compactMap(\.self)
+    private func report(_ source: RestoreSource, _ warnings: [String], _ format: OutputFormat) -> [String] {
         guard format == .text else {
             return [
                 JSONText.of([("file", file), ("revision", source.revision), ("keys", source.keyCount), source.json, ("warnings", warnings)])

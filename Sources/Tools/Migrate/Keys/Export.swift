@@ -3,7 +3,6 @@ import Base
 import CLI
 import Client
 import Console
-import Glibc
 import Keyspace
 import Synchronization
 import Wire
@@ -22,6 +21,8 @@ struct ExportArguments: ParsableCommand {
 
             Load the result with swiftwater import --file. To preserve revisions, leases, users and roles, use swiftwater backup \
             instead. Progress and the summary go to standard error. An incomplete export exits with a non-zero status.
+
+            --file replaces only an empty file or an earlier export, and never with an export of no keys, unless you pass --accept-loss.
             """)
 
     @Argument(help: "Export only the keys that start with this prefix.") var prefix: String?
@@ -29,6 +30,7 @@ struct ExportArguments: ParsableCommand {
     @Option(help: ArgumentHelp("Export an earlier revision.", valueName: "REVISION")) var at: UInt64?
     /// Accepted for etcdctl users; the argument is always a prefix.
     @Flag(name: .customLong("prefix"), help: .hidden) var isPrefix = false
+    @OptionGroup var loss: LossGuard
 }
 
 extension ExportArguments: Tool {
@@ -36,22 +38,30 @@ extension ExportArguments: Tool {
 
     func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
         let request = Wire.RangeRequest(.prefix(Bytes(utf8: prefix ?? "")), .values, at: at ?? 0, .linearizable)
-        let target: ExportTarget
         let runner = Runner(client: try program.client(connection), style: connection.output == .json ? .json : .plain, write: writeAll)
         defer { blocking { await runner.client.close() } }
-        do { target = try ExportTarget(file) } catch { return error.printed }
-        let task = Task.detached { await runner.export(request, to: target) }
-        // Only a file needs cleaning up. A write to a stalled pipe must remain interruptible.
-        let interrupts = Interrupts(target.isFile ? [SIGINT, SIGTERM] : []) { _ in task.cancel() }
-        defer { interrupts.end() }
-        let printed = blocking { await task.value }
-        if printed.code != .done { target.discard() }
-        return printed
+        do throws(Failure) {
+            let target = try OutputFile(file)
+            defer { target.discard() }
+            if target.replacesData, (try? BackupFile(file))?.isExport != true {
+                try loss.check("\(file) would be replaced, and is not an export", remedy: "choose another file")
+            }
+            return blocking { [loss] in await runner.export(request, to: target, loss) }
+        } catch {
+            return error.printed
+        }
+    }
+}
+
+extension OutputFile {
+    fileprivate func append(lines: [UInt8]) throws(Failure) {
+        if isTerminal { StatusLine.makeWay() }
+        try append(isTerminal ? ExportFormat.forTerminal(lines) : lines)
     }
 }
 
 extension Runner {
-    fileprivate func export(_ request: Wire.RangeRequest, to target: ExportTarget) async -> Printed {
+    fileprivate func export(_ request: Wire.RangeRequest, to target: OutputFile, _ loss: LossGuard) async -> Printed {
         let state = Mutex((keys: 0, bytes: UInt64(0), failure: Failure?.none))
         let bar = ProgressBar()
         let revision: UInt64
@@ -61,7 +71,7 @@ extension Runner {
             revision = try await client.eachEntry(request) { entries in
                 let lines = ExportFormat.lines(entries)
                 return state.withLock { state in
-                    do throws(Failure) { try target.append(lines) } catch { state.failure = error }
+                    do throws(Failure) { try target.append(lines: lines) } catch { state.failure = error }
                     state.keys += entries.count
                     state.bytes += UInt64(lines.count)
                     if showsProgress { bar.show(UInt64(state.keys), of: total, "exported \(countedKeys(state.keys))") }
@@ -71,13 +81,20 @@ extension Runner {
         } catch {
             var printed = printed(error)
             guard state.withLock({ $0.keys }) > 0 else { return printed }
-            try? target.append(ExportFormat.failureLine)
+            try? target.append(lines: ExportFormat.failureLine)
             if style != .json { printed.errors += "swiftwater: the export is incomplete; run it again\n" }
             return printed
         }
         let (keys, bytes, failure) = state.withLock { $0 }
         if let failure { return target.isClosedPipe ? Printed(code: failure.code) : failure.printed }
-        do { try target.commit() } catch { return error.printed }
+        do throws(Failure) {
+            if keys == 0, target.replacesData {
+                try loss.check("no key matches, so \(target.name) would be emptied", remedy: "check the prefix and the endpoints")
+            }
+            try target.commit()
+        } catch {
+            return error.printed
+        }
         let json = JSONText.of([("keys", keys), ("bytes", bytes), ("revision", revision)]).text
         let text = "exported \(countedKeys(keys)) (\(ProgressBar.size(bytes))) at revision \(revision)"
         return Printed(errors: (style == .json ? json : text) + "\n")

@@ -1,7 +1,9 @@
 import ArgumentParser
 import Base
+import CLI
 import Client
 import Console
+import EtcdFiles
 import GRPC
 import Glibc
 import Keyspace
@@ -22,7 +24,9 @@ struct KeyImport {
     }
 
     let path: String
-    let leased: LeasedKeys
+    /// Nil: a file with leased keys is refused.
+    let leased: LeasedKeys?
+    let loss: LossGuard
     let isDryRun: Bool
     let isJSON: Bool
     let bar = ProgressBar()
@@ -50,8 +54,11 @@ struct KeyImport {
     private func skips(_ record: ImportRecord) -> Bool { record.isLeased && leased == .skip }
 
     private func validate(_ file: ImportFile) throws(Failure) -> Survey {
+        if let refusal = Compression.refusal(of: file.name, startingWith: file.start(count: Compression.startBytes)) {
+            throw Failure(refusal, code: .damaged)
+        }
         var survey = Survey()
-        let warnings = try RecordReader.read(file) { record in
+        let losses = try RecordReader.read(file) { record in
             bar.show(file.position, of: file.size, "validated \(countedKeys(record.number))")
             if record.isLeased { survey.leased += 1 }
             guard !skips(record) else { return }
@@ -60,11 +67,18 @@ struct KeyImport {
             if record.size > survey.longest.size { survey.longest = (record.number, record.size) }
             if record.value.size > survey.largest?.value.size ?? 0 { survey.largest = record }
         }
-        survey.warnings = warnings
-        if survey.leased > 0, leased == .keep {
-            survey.warnings.append(
-                "leases are not imported, so \(countedKeys(survey.leased)) will not expire; --leased skip omits such keys")
+        if !losses.isEmpty { try loss.check("\(file.name): \(losses.joined(separator: "; "))", code: .damaged) }
+        guard survey.leased == 0 || leased != nil else {
+            throw Failure(
+                "\(file.name) has \(countedKeys(survey.leased)) with a lease, and leases cannot be imported",
+                hint: "pass --leased skip to omit such keys, or --leased keep to make them permanent, which blocks a lock for ever",
+                code: .usage)
         }
+        survey.warnings = losses
+        if survey.keys + survey.leased == 0 {
+            survey.warnings.append("the input is empty or has no keys; check the command that produced it")
+        }
+        if survey.leased > 0, leased == .keep { survey.warnings.append("\(countedKeys(survey.leased)) will not expire") }
         return survey
     }
 
@@ -157,7 +171,7 @@ struct KeyImport {
         let (count, written, unknown) = (writer?.count ?? 0, writer?.written ?? [], writer?.unknown ?? [])
         guard !isJSON else {
             let json = JSONText.of([
-                ("error", failure.message), ("keys", count), ("outcome_unknown", !unknown.isEmpty),
+                ("error", failure.description), ("keys", count), ("outcome_unknown", !unknown.isEmpty),
                 ("written_records", written.map { [$0.lowerBound, $0.upperBound] }),
                 ("unknown_records", unknown.map { [$0.lowerBound, $0.upperBound] }),
             ])
@@ -168,6 +182,6 @@ struct KeyImport {
         if count > 0 { lines.append("written: \(countedKeys(count)), from records \(list(written))") }
         if !unknown.isEmpty { lines.append("possibly written: records \(list(unknown))") }
         lines.append(lines.isEmpty ? "nothing was written" : "no other record was written; run the import again to complete it")
-        return Failure(failure.message, hint: lines.joined(separator: "\n"), code: failure.code).printed
+        return Failure(failure.description, hint: lines.joined(separator: "\n"), code: failure.code).printed
     }
 }
