@@ -21,6 +21,7 @@ extension Store {
         call.record.note(reading: command)
         let waiter = Requests.Waiter.answer(call) { answer in
             guard case .outcome(let outcome) = answer.result else { return _ = call.value(of: answer.result.outcome) }
+            if let refusal = call.store.engine.node.replica.mirrorRefusal(of: command, freshness) { return call.fail(refusal) }
             if case .failed(let failed) = outcome.result, !(mayBeLong && failed.isTooMuch) {
                 return call.fail(failed, inTransaction: command.isTransaction)
             }
@@ -63,8 +64,8 @@ extension Store {
     public func list(
         _ call: Call, _ scan: KeyScan, _ content: Listing.Content, _ freshness: Freshness, each: @escaping (Listing.Slice) -> Void
     ) {
-        freeze(call, freshness, for: .read(scan.keys)) { [loop] keyspace, version, age in
-            if let refusal = keyspace.refusal(at: scan.revision) {
+        freeze(call, freshness, for: .read(scan.keys)) { [loop, engine] keyspace, version, age in
+            if let refusal = engine.node.replica.mirrorRefusal(ofReadAt: scan.revision, freshness) ?? keyspace.refusal(at: scan.revision) {
                 loop.letGo(of: keyspace)
                 return call.fail(refusal)
             }
@@ -79,7 +80,7 @@ extension Store {
         each: @escaping (RangeSummary, Listing.Slice) -> Void
     ) {
         let query = pagedLists.resuming(query)
-        lend(call, .read(query.keys), freshness) { keyspace in
+        lend(call, .read(query.keys), freshness, at: query.revision) { keyspace in
             Result { () throws(OperationFailure) in try RangeSource.open(query, in: keyspace, measures: isOneMessage) }
         } then: { [self] result, version in
             switch result {
@@ -120,13 +121,17 @@ extension Store {
 
     /// The version counts as held until it is released, or the call ends.
     private func lend<Found: Sendable>(
-        _ call: Call, _ right: Right, _ freshness: Freshness, _ work: @escaping @Sendable (FrozenKeyspace) throws(Status) -> Found,
-        then: @escaping (Found, _ version: RequestID) -> Void
+        _ call: Call, _ right: Right, _ freshness: Freshness, at revision: UInt64 = 0,
+        _ work: @escaping @Sendable (FrozenKeyspace) throws(Status) -> Found, then: @escaping (Found, _ version: RequestID) -> Void
     ) {
         call.exchange.countRequest()
         guard freshness == .local else {
             return requests.submitAsMember(.read(.single(.ping), freshness), for: call) { [self] in
-                if call.value(of: $0.result.outcome) != nil, !call.isClosed { lend(call, right, .local, work, then: then) }
+                guard call.value(of: $0.result.outcome) != nil, !call.isClosed else { return }
+                if case .read = right, let refusal = engine.node.replica.mirrorRefusal(ofReadAt: revision, freshness) {
+                    return call.fail(refusal)
+                }
+                lend(call, right, .local, work, then: then)
             }
         }
         workers.take(.scan, for: call) { [self] slot in

@@ -195,7 +195,7 @@ def test_a_follow_of_too_many_changes_is_refused_whole(store):
         changes = (field(2, b"%d" % n) + field(3, field(1, b"v")) + field(4, 2 + n) + field(5, 2 + n) + field(6, 1) for n in range(count))
         request = field(1, 1) + b"".join(field(2, change) for change in changes) + field(5, 1)
         code = store.channel.unary_unary("/swiftwater.v1.Mirror/Follow").future(request, timeout=60).code()
-        return code, store.kv.Range(rpc.RangeRequest(key=b"0"), timeout=60).header.revision
+        return code, store.kv.Range(rpc.RangeRequest(key=b"0", serializable=True), timeout=60).header.revision
     equal(follow(55_001), (grpc.StatusCode.INVALID_ARGUMENT, 1))
     equal(follow(15_000), (grpc.StatusCode.OK, 15_001))
 

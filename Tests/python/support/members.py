@@ -40,13 +40,14 @@ class Daemon(Process):
             return cluster_pb2_grpc.ClusterStub(channel).Status(cluster_pb2.StatusRequest(), timeout=timeout)
 
     def wait_until_ready(self, seconds=PATIENCE):
-        """Waits until the member serves a linearizable read, or refuses it for lack of a user."""
+        """Waits until the member serves a linearizable read, or refuses it for lack of a user or because it mirrors etcd."""
         def is_ready():
             self.assert_running()
             try:
                 kv_pb2_grpc.KVStub(channel).Get(kv_pb2.GetRequest(key=b"a"), timeout=2, wait_for_ready=True)
             except grpc.RpcError as error:
-                return error.code() in (grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED)
+                is_mirror = "mirroring an etcd" in (error.details() or "")
+                return is_mirror or error.code() in (grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED)
             return True
         with self.channel() as channel:
             eventually(is_ready, f"{self.name} serves reads", seconds)

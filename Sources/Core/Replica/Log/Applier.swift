@@ -28,6 +28,8 @@ struct Applier: ~Copyable {
     /// See `owesRest`: when the last costly turn began, and the end of the rest after it.
     private var costlyTurnAt: Instant?
     private var restsUntil = Instant.zero
+    /// When a mirror last showed that it follows etcd, or else when this process applied its first entry.
+    var mirroredAt: Instant?
 
     init(replayEnd: Index) { self.replayEnd = replayEnd }
 

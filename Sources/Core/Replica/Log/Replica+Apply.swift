@@ -58,6 +58,7 @@ extension Replica {
         core.successionRecord.note(entry)
         if entry.kind != .command { upkeep.isDirty = true }
         if entry.isClientWrite { applier.lastWrite = entry.position }
+        if entry.isMirrorProgress || applier.mirroredAt == nil { applier.mirroredAt = core.now }
         snapshotter.noteApplied(entry, core)
         memory.noteApplied(entry, &snapshotter, &core, into: &effects)
         leases.noteTouched(core)
