@@ -48,11 +48,21 @@ extension Client {
         return try await etcdExtent().revision
     }
 
-    /// Adds the addresses that etcd's members advertise to this client's endpoints. Returns all endpoints.
-    @discardableResult
-    public func learnEtcdMembers() async throws(ClientError) -> [Endpoint] {
-        learn(try endpoints(inMemberList: try await call(Self.etcdMembersPath, Bytes(), isSafe: true)))
-        return endpoints
+    /// The addresses that etcd's members advertise. This client does not adopt them: from this host, one may lead to another cluster.
+    package func etcdMembers() async throws(ClientError) -> [Endpoint] {
+        try endpoints(inMemberList: try await call(Self.etcdMembersPath, Bytes(), isSafe: true))
+    }
+
+    /// One key at a revision; 0: the current one.
+    package func etcdEntry(_ key: Bytes, at revision: UInt64 = 0) async throws(ClientError) -> KeyEntry? {
+        let answer = try await call(Self.etcdRangePath, codec.encodeEtcdGet(key, at: revision), isSafe: true)
+        return try read(answer, isWrite: false, codec.decodeEtcdPage).entries.first
+    }
+
+    /// Unlike `etcdExtent`, this does not make etcd count its keys.
+    package func etcdRevision() async throws(ClientError) -> UInt64 {
+        let answer = try await call(Self.etcdRangePath, codec.encodeEtcdGet([0], at: 0), isSafe: true)
+        return try read(answer, isWrite: false, codec.decodeEtcdExtent).revision
     }
 
     /// True when every endpoint refuses connections, or is a Swiftwater member by now. A silent etcd may still serve other hosts.

@@ -56,7 +56,7 @@ ROWS = [
     Row("lock door -- echo inside", ROOM, "inside"),
     Row("elect chair me -- echo seated", ROOM, "seated"),
     Row("bench --seconds 0.3 --clients 1 --inflight 1 --reads 0", ROOM, effect=("keys bench/", "bench/")),
-    Row("mirror --to-etcd {etcd} --until-caught-up", BOTH, effect=("etcdctl get old", "value")),
+    Row("mirror --to-etcd {etcd} --etcd-user root:pw --until-caught-up", BOTH, effect=("etcdctl --user root:pw get old", "value")),
     Row("history --age 99h", BOTH, effect=("history -w json", "356400000")),
     Row("compact {revision}", BOTH, effect=("get old --at 2", "compacted")),
     Row("quota set jobs/ --keys 5 --requests 7", BOTH, effect=("quota list", "jobs/, at most 7")),

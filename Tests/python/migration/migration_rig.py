@@ -68,8 +68,8 @@ class Calls:
     def revision(self):
         return self.ask("Range", key=b"a").header.revision
 
-    def get(self, key):
-        return next((pair.value for pair in self.ask("Range", key=key).kvs), None)
+    def get(self, key, **options):
+        return next((pair.value for pair in self.ask("Range", key=key, **options).kvs), None)
 
     def count(self, start, revision=0):
         return self.ask("Range", **prefix(start), count_only=True, revision=revision).count

@@ -57,7 +57,9 @@ def refuses_writes(error):
 class Client:
     """Speaks etcd's API to one cluster, and then to another; asks the next member when one fails."""
 
-    def __init__(self, endpoints):
+    def __init__(self, endpoints, serializable=False):
+        """A store that follows etcd, or has handed over to it, serves only serializable reads."""
+        self.serializable = serializable
         self.move(endpoints)
 
     def move(self, endpoints):
@@ -77,7 +79,7 @@ class Client:
         until = time.monotonic() + PATIENCE
         while True:
             try:
-                return self.ask(services.KVStub, "Range", rpc.RangeRequest(**request), timeout=10)
+                return self.ask(services.KVStub, "Range", rpc.RangeRequest(**request, serializable=self.serializable), timeout=10)
             except grpc.RpcError as error:
                 true(time.monotonic() < until, f"no answer for {PATIENCE} s: {error.details()}")
                 time.sleep(0.05)
@@ -107,7 +109,8 @@ class Writer(threading.Thread):
         value = str(number).encode()
         before = rpc.Compare(target=rpc.Compare.VALUE, key=self.key, value=str(self.count).encode()) if self.count else rpc.Compare(
             target=rpc.Compare.VERSION, key=self.key, version=0)
-        request = rpc.TxnRequest(compare=[before], success=[rpc.RequestOp(request_put=rpc.PutRequest(key=self.key, value=value))])
+        request = rpc.TxnRequest(compare=[before], success=[rpc.RequestOp(request_put=rpc.PutRequest(key=self.key, value=value))],
+                                 failure=[rpc.RequestOp(request_range=rpc.RangeRequest(key=self.key))])
         while not self.stopped:
             try:
                 answer = self.client.ask(services.KVStub, "Txn", request, timeout=3)
@@ -122,7 +125,7 @@ class Writer(threading.Thread):
             if answer.succeeded:
                 self.acknowledged.append((answer.header.revision, self.key, value))
             else:
-                equal(self.client.read(key=self.key).kvs[0].value, value)
+                equal(answer.responses[0].response_range.kvs[0].value, value)
             self.count = number
             return
 

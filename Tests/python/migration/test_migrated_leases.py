@@ -61,5 +61,7 @@ def test_a_lease_stays_held_through_a_restart_until_it_is_released(rig):
     store.ask("Put", key=b"new", value=b"1", lease=store.ask("LeaseGrant", TTL=6).ID)
     eventually(lambda: not store.get(b"new"), "a new lease expires")
     equal(store.get(b"lock"), b"held")
-    store.tool("mirror", "--release-leases")
+    true("--from-etcd" in store.tool("mirror", "--release-leases", status=2), "it asks where etcd is")
+    etcd.kill()
+    store.tool("mirror", "--from-etcd", etcd.endpoint, "--release-leases")
     eventually(lambda: not store.get(b"lock"), "the released lease expires")

@@ -58,7 +58,7 @@ def test_the_mirror_takes_over_later_changes_of_users_and_renews_its_token(rig):
     etcd.token = ""
     etcd.start().sign_in("root", "pw")
     etcd.ask("Put", key=b"app/1", value=b"1")
-    eventually(lambda: store.get(b"app/1"), "the mirror signs in again")
+    eventually(lambda: store.get(b"app/1", serializable=True), "the mirror signs in again")
     running.kill()
     etcd.ask("UserDelete", name="gone")
     add_reader(etcd, "late", "secret")

@@ -52,7 +52,7 @@ def test_the_way_back_follows_large_deletions_as_one_revision(rig):
     etcd, store, keys = Etcd(rig).start(), Server(rig).start(), KEYS if "KEYS" in os.environ else 1_500
     etcd.fill(put(b"%s/%d" % (start, number)) for start in (b"a", b"s", b"z") for number in range(700))
     lease = fill_interleaved(store, keys)
-    store.background("mirror", "--to-etcd", etcd.endpoint)
+    store.background("mirror", "--to-etcd", etcd.endpoint, "--accept-loss")
     eventually(lambda: etcd.count(b"z/") == 0, "etcd is made equal", 600, pause=0.1)
     equal([etcd.count(start) for start in (b"a/", b"k/", b"s/")], [0, 2 * keys, 0])
     before = etcd.revision()

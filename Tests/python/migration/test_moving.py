@@ -76,7 +76,7 @@ def test_a_file_of_etcds_is_the_whole_store(etcd):
     found = entries(client, revision=revision)
     with Moved(file, "--follow") as ours:
         equal(ours.imported["etcd"], {"revision": revision, "keys": len(found), "verified": True})
-        here = Client(ours.endpoints)
+        here = Client(ours.endpoints, serializable=True)
         equal(entries(here), found)
         equal(here.read(key=b"a").header.revision, revision)
         # What it was before is known as far as etcd knew it.
@@ -88,7 +88,8 @@ def test_a_file_of_etcds_is_the_whole_store(etcd):
         # Its time is over, and etcd may know better.
         time.sleep(6)
         equal(entries(here), found)
-        ours.tool("--endpoints", ours.endpoints[1], "mirror", "--without-etcd")
+        ours.tool("--endpoints", ours.endpoints[1], "mirror", "--without-etcd", "--accept-loss")
+        here.serializable = False
         written = here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"a", value=b"b")).header.revision
         true(10**9 < written < 10**14, f"revision {written} may have been etcd's, or is too long for Lua")
         eventually(lambda: not here.read(key=b"forgotten").kvs, "a lease that nobody keeps alive ends")
@@ -143,7 +144,7 @@ def test_a_store_moves_while_its_clients_go_on(etcd):
     with Moved(",".join(etcd.endpoints), "--follow") as ours:
         move.new = ours.endpoints
         mirror = ours.mirror()
-        here = Client(ours.endpoints)
+        here = Client(ours.endpoints, serializable=True)
         wait_for_revision(here, ours.imported["etcd"]["revision"] + 50, "it follows")
         for cluster in None, etcd, ours:
             if cluster:
@@ -167,6 +168,7 @@ def test_a_store_moves_while_its_clients_go_on(etcd):
         equal((done.returncode, errors), (0, ""))
         last = json.loads(output)["revision"]
         move.is_over = True
+        here.serializable = False
         # The way back releases the leases.
         os.kill(json.loads(output)["release_process"], signal.SIGTERM)
         # The other one sees that its work is done.
@@ -264,19 +266,21 @@ def go_back(etcd, ours, move, writers):
     equal(there.ask(services.LeaseStub, "LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(ID=REUSED_LEASE)).TTL, -1)
     last = json.loads(output)
     true(last["etcd_revision"] >= last["revision"], "etcd's revisions are not behind")
-    content = lambda client: [(key, value, lease) for key, value, *_, lease in entries(client) if not key.startswith(b"writer")]  # noqa: E731
-    equal(content(there), content(here))
+    left = entries(here, revision=last["revision"])
+    content = lambda found: [(key, value, lease) for key, value, *_, lease in found if not key.startswith(b"writer")]  # noqa: E731
+    equal(content(entries(there)), content(left))
     modified = {key: revision for key, _, _, revision, *_ in entries(there)}
-    equal([key for key, _, _, revision, *_ in entries(here) if modified[key] < revision], [])
+    equal([key for key, _, _, revision, *_ in left if modified[key] < revision], [])
     equal([there.read(key=writer.key).kvs[0].value for writer in writers], [str(writer.count).encode() for writer in writers])
 
 
 def check_large_values_on_the_way_back(there, ours):
     """First etcd has more than one page can hold. Then the store has a value that etcd refuses."""
-    ours.tool("--endpoints", ",".join(ours.endpoints), "mirror", "--without-etcd")
+    ours.tool("--endpoints", ",".join(ours.endpoints), "mirror", "--without-etcd", "--accept-loss")
     for number in range(36):
         there.ask(services.KVStub, "Put", rpc.PutRequest(key=b"old/%d" % number, value=bytes(1 << 20)))
-    outcome(ours.mirror("--until-caught-up", to="--to-etcd"))
+    true("is not known to have been in this store" in outcome(ours.mirror("--until-caught-up", to="--to-etcd"))[1], "it is refused")
+    outcome(ours.mirror("--until-caught-up", "--accept-loss", to="--to-etcd"))
     equal(there.read(key=b"old/", range_end=b"old0", count_only=True).count, 0)
     with grpc.insecure_channel(ours.endpoints[0]) as channel:
         channel.unary_unary("/swiftwater.v1.KV/Set")(field(1, b"too/large") + field(2, field(1, bytes(3 << 19))), timeout=PATIENCE)

@@ -6,7 +6,6 @@ import EventLoop
 import GRPC
 import Glibc
 import Keyspace
-import Platform
 import Wire
 
 // The beginning and the end of following.
@@ -89,7 +88,7 @@ extension EtcdMirror {
 
     func switchOver() async throws(Failure) -> Printed {
         if !leases.isEmpty { try await requireAdditions(to: Self.holdingPurpose) }
-        let members = try await ask("etcd") { () throws(ClientError) in try await etcd.learnEtcdMembers() }
+        let members = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdMembers() }
         // Always once, so that a full store or a large revision shows while etcd is still open.
         for round in 0..<Self.mostRounds {
             let newest = try await extent().revision
@@ -135,7 +134,7 @@ extension EtcdMirror {
             } catch {
                 writeErrors("swiftwater: cannot start the background process that releases leases: \(error)\n")
             }
-            lines.append("once etcd is stopped, release any remaining leases: swiftwater mirror --release-leases")
+            lines.append("once etcd is stopped, release any remaining leases: repeat this command with --release-leases for --switch-over")
         }
         return printed(
             lines.joined(separator: "\n"),
@@ -149,37 +148,6 @@ extension EtcdMirror {
             // An earlier attempt has ended it, whose answer was lost.
             if case .rejected(let status) = error.kind, status.code == .failedPrecondition { return }
             throw Failure("the store: \(error)", code: .noAnswer)
-        }
-    }
-}
-
-extension Runner {
-    /// Without `etcd`, releases all held leases at once.
-    func releaseLeases(watching etcd: Client?) async -> Printed {
-        do throws(Failure) {
-            if let etcd {
-                try await LeaseRelease(etcd: etcd, store: client).run()
-            } else {
-                try await Migrate.ask("the store") { () throws(ClientError) in try await client.releaseAllLeases() }
-            }
-            return Printed(line: style == .json ? "{}" : "no lease is held: each expires unless it is renewed here")
-        } catch {
-            return error.printed
-        }
-    }
-
-    /// The store takes writes as it is, at a revision that no etcd has come to.
-    func goOnWithoutEtcd() async -> Printed {
-        do throws(ClientError) {
-            let last = try await client.follow(MirrorBatch(after: 0))
-            // An interrupted switch-over may have held them.
-            try await client.releaseAllLeases()
-            let now = wallMilliseconds()
-            let revision = try await client.follow(MirrorBatch(after: last, end: RevisionClock.revision(after: last, at: now, nowMs: now)))
-            guard style != .json else { return Printed(line: JSONText.of([("revision", revision), ("last", last)]).text) }
-            return Printed(line: "the store accepts writes. It has etcd's data as of revision \(last), and continues at \(revision)")
-        } catch {
-            return printed(error)
         }
     }
 }

@@ -11,7 +11,7 @@ import Wire
 /// several of these do no harm.
 actor EtcdMirror {
     enum Goal { case catchUp, switchOver }
-    /// Runs a `LeaseRelease` for these members of etcd in a process of its own. Returns the process id.
+    /// Runs a `LeaseRelease` that knows these advertised addresses of etcd, in a process of its own. Returns the process id.
     typealias StartRelease = @Sendable ([Endpoint]) throws(Failure) -> Int32
 
     let etcd: Client
@@ -50,7 +50,8 @@ actor EtcdMirror {
             case .catchUp: try await follow(to: try await extent().revision)
             case nil:
                 let reports = Task { await report() }
-                defer { reports.cancel() }
+                let heartbeats = Task { await sendHeartbeats() }
+                defer { for task in [reports, heartbeats] { task.cancel() } }
                 try await follow(to: .max)
             }
             if isOver { return printed("the store no longer follows etcd and accepts client writes") }
@@ -81,6 +82,18 @@ actor EtcdMirror {
 
     private static let reportPause = Interval.seconds(5)
 
+    /// While etcd is idle, empty batches show the store that it is up to date (`Replica.hasLostMirror`). `follow` reports any failure.
+    private func sendHeartbeats() async {
+        while !Task.isCancelled {
+            if let revision = try? await etcd.etcdRevision(), revision == position {
+                _ = try? await store.follow(MirrorBatch(after: revision))
+            }
+            try? await Task.sleep(nanoseconds: Self.heartbeatPause.nanoseconds)
+        }
+    }
+
+    private static let heartbeatPause = Interval.seconds(2)
+
     /// Takes over all up to a revision of etcd's, or until the task is cancelled.
     func follow(to target: UInt64) async throws(Failure) {
         var lastStep = Loop.now
@@ -91,7 +104,7 @@ actor EtcdMirror {
             pending = []
             do throws(ClientError) {
                 // A watch reports an expired token in an event. This call renews it.
-                if etcd.options.etcdLogin != nil { _ = try await etcd.etcdPage(from: [0], before: [0, 0], limit: 1) }
+                if etcd.options.etcdLogin != nil { _ = try await etcd.etcdRevision() }
                 try await etcd.etcdChanges(from: position + 1, inFragments: inFragments) { news in await self.take(news, target) }
             } catch {
                 if error.isAuthRefusal { throw Failure(error, at: "etcd") }

@@ -13,7 +13,7 @@ extension EtcdReturn {
         // This may take minutes, and the store would end a listing that is not read for so long.
         try await raise(to: try await present())
         let moment = try await ask("the store") { () throws(ClientError) in
-            try await store.eachEntry(Wire.RangeRequest(.prefix(Bytes()), .values, at: 0, .linearizable)) { entries in
+            try await store.eachEntry(Wire.RangeRequest(.prefix(Bytes()), .values, at: closedAt, .linearizable)) { entries in
                 await self.compare(entries)
             }
         }
@@ -24,7 +24,7 @@ extension EtcdReturn {
         (end, hasMore) = (Bytes([0]), true)
         while let theirs = try await their() { try await remove(theirs, before: nil) }
         try await flush()
-        position = moment
+        position = closedAt == 0 ? moment : closedAt
         try await raise(to: position)
     }
 
@@ -42,6 +42,40 @@ extension EtcdReturn {
                 try await add(KeyChange(key: entry.key, revision: entry.modified, now: entry))
             }
             return !Task.isCancelled
+        } catch {
+            failure = error
+            return false
+        }
+    }
+
+    /// Compares etcd with the store at a revision (0: the current one), and writes nothing. Nil if that revision is compacted.
+    func surveyEtcd(against revision: UInt64) async throws(Failure) -> EtcdSurvey? {
+        survey = EtcdSurvey()
+        page = []
+        next = Bytes([0])
+        do throws(ClientError) {
+            try await store.eachEntry(Wire.RangeRequest(.prefix(Bytes()), .values, at: revision)) { await self.addToSurvey($0) }
+        } catch {
+            guard error.isCompacted else { throw Failure(error, at: "the store") }
+            return nil
+        }
+        if let failure { throw failure }
+        end = Bytes([0])
+        hasMore = true
+        while try await their() != nil { survey.add(etcd: page.removeFirst(), store: nil) }
+        return survey
+    }
+
+    private func addToSurvey(_ entries: [KeyEntry]) async -> Bool {
+        guard let last = entries.last else { return true }
+        end = last.key.appending(Bytes([0]))
+        hasMore = true
+        do throws(Failure) {
+            for entry in entries {
+                while let theirs = try await their(), theirs.key < entry.key { survey.add(etcd: page.removeFirst(), store: nil) }
+                survey.add(etcd: page.first?.key == entry.key ? page.removeFirst() : nil, store: entry)
+            }
+            return true
         } catch {
             failure = error
             return false
@@ -102,6 +136,9 @@ extension EtcdReturn {
 }
 
 extension ClientError {
+    /// Of a read at a revision that the other side has reached.
+    var isCompacted: Bool { if case .rejected(let status) = kind { status.code == .outOfRange } else { false } }
+
     /// The answer was more than this client receives, or more than it decodes.
     var isTooLarge: Bool {
         switch kind {

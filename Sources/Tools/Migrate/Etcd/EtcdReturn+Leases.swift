@@ -17,7 +17,7 @@ extension EtcdReturn {
         lastLeases = Dictionary(try await listLeases().map { ($0.id, $0) }) { first, _ in first }
     }
 
-    private func listLeases() async throws(Failure) -> [Lease] {
+    func listLeases() async throws(Failure) -> [Lease] {
         try await ask("the store") { () throws(ClientError) in try await store.leases() }
     }
 

@@ -15,6 +15,7 @@ import Wire
 actor EtcdReturn {
     let etcd: Client
     let store: Client
+    let loss: LossGuard
     private let runner: Runner
     /// The store's revision that etcd has, and the revision that etcd is at with it.
     var position: UInt64 = 0
@@ -27,9 +28,11 @@ actor EtcdReturn {
     var mustCompare = false
     /// It was said that etcd's revisions cannot reach the store's.
     var isFarBehind = false
+    /// The last revision of a closed store, which serves linearizable reads only at a given revision. 0 while it is open.
+    var closedAt: UInt64 = 0
 
-    let claim = KeyEntry(
-        key: "swiftwater/mirror", value: .data(Bytes(utf8: "\(UInt64.random(in: 0 ... .max))")), created: 0, modified: 0, version: 0)
+    /// `review` puts the store's cluster ID into it.
+    var claim = KeyEntry.newClaim(by: 0)
     /// Another process has claimed etcd.
     var isReplaced = false
     /// This process deletes its claim, so a missing claim means no replacement.
@@ -43,6 +46,7 @@ actor EtcdReturn {
     /// What is looked at: from this key on, and before that one. etcd counts all between them for each page, so they stand close.
     var next = Bytes([0])
     var end = Bytes([0])
+    var survey = EtcdSurvey()
     private var open: [KeyChange] = []
     private var openBytes = 0
     var failure: Failure?
@@ -52,14 +56,17 @@ actor EtcdReturn {
     private static let mostBytes = 1 << 20
     private static let mostComparisons = 3
 
-    init(etcd: Client, store: Client, runner: Runner) {
-        (self.etcd, self.store, self.runner) = (etcd, store, runner)
+    init(etcd: Client, store: Client, loss: LossGuard, runner: Runner) {
+        self.etcd = etcd
+        self.store = store
+        self.loss = loss
+        self.runner = runner
     }
 
+    /// Call `review` first.
     func run(_ goal: EtcdMirror.Goal?) async -> Printed {
         do throws(Failure) {
             try await claimEtcd(for: goal)
-            try await warnOfOpenEtcd()
             // From here on this process renews them in etcd, so they would stay held for ever.
             try await ask("the store") { () throws(ClientError) in try await store.releaseAllLeases() }
             try await takeOverLeases()
@@ -85,13 +92,6 @@ actor EtcdReturn {
         case .failure(let failure) where !isReplaced: return failure.printed
         default: return goal == nil ? printed(Self.replaced.message) : Self.replaced.printed
         }
-    }
-
-    private func warnOfOpenEtcd() async throws(Failure) {
-        guard try await ask("the store", { () throws(ClientError) in try await store.describeAuth().isOn }),
-            (try? await etcd.etcdAuthState().isOn) == false
-        else { return }
-        writeErrors("WARNING: authentication is on in the store and off in etcd. Users are not copied: anybody can read the keys there\n")
     }
 
     private func outcome(of goal: EtcdMirror.Goal?) async -> Result<Printed, Failure> {
@@ -120,13 +120,21 @@ actor EtcdReturn {
 
     /// The store's revision.
     func present() async throws(Failure) -> UInt64 {
-        try await ask("the store") { () throws(ClientError) in try await store.eachKey(limit: 1) { _ in false } }
+        guard closedAt == 0 else { return closedAt }
+        return try await ask("the store") { () throws(ClientError) in try await store.eachKey(limit: 1) { _ in false } }
     }
 
     private func switchOver() async throws(Failure) -> Printed {
         let began = Loop.now
         let last = try await ask("the store") { () throws(ClientError) in try await store.follow(MirrorBatch(after: 0, begins: true)) }
+        closedAt = last
         do throws(Failure) {
+            if let refusal = try await refusalForWaiters() {
+                // A waiter has come since the review. No client has moved yet, so the store can open again.
+                guard try await presentClaim() == claim.value else { throw Self.replaced }
+                _ = try await ask("the store") { () throws(ClientError) in try await store.follow(MirrorBatch(after: last, end: last)) }
+                return refusal.printed
+            }
             try await noteLastLeases()
             try await follow(to: last)
             guard position == last else { throw Failure("interrupted at revision \(position) of \(last)", code: .noAnswer) }
@@ -135,14 +143,14 @@ actor EtcdReturn {
             try await releaseEtcd()
         } catch {
             var failure = error
-            failure.hint = "the store now refuses writes: run the command again, or reopen it with swiftwater mirror --without-etcd"
+            failure.hint = "the store now refuses writes: run the command again, or reopen it with mirror --without-etcd --from-etcd"
             throw failure
         }
         let took = (Loop.now - began).milliseconds
         return printed(
             """
             switched over at revision \(position), which is revision \(revision) of etcd: the store refuses writes
-            writes were unavailable for \(took) ms. Give all clients etcd's addresses, then stop the store: it answers reads with stale data
+            writes were unavailable for \(took) ms. Give all clients etcd's addresses, then stop the store
             """, [("milliseconds", took)])
     }
 }
@@ -151,21 +159,27 @@ actor EtcdReturn {
 extension EtcdReturn {
     static let replaced = Failure("stopping because another mirror writes to etcd now, or has switched over")
 
+    private static let closed = Failure(
+        "the store refuses writes, so etcd may have newer data: nothing was changed",
+        hint: "finish an interrupted switch-over with --switch-over. To overwrite etcd, open the store with mirror --without-etcd")
+
     /// A closed store without a claim in etcd has been switched over, and etcd holds the writes of clients.
+    func requireOpenStore(for goal: EtcdMirror.Goal?) async throws(Failure) {
+        closedAt = 0
+        guard try await isStoreClosed() else { return }
+        let last = try await ask("the store") { () throws(ClientError) in try await store.follow(MirrorBatch(after: 0)) }
+        // A store that follows this etcd has copied any claim that was left there.
+        let copied = try await ask("the store") { () throws(ClientError) in try await store.entries(of: .key(claim.key), at: last) }
+        guard goal == .switchOver, let present = try await presentClaim(), present != copied.entries.first?.value else { throw Self.closed }
+        closedAt = last
+    }
+
     private func claimEtcd(for goal: EtcdMirror.Goal?) async throws(Failure) {
-        let closed = Failure(
-            "the store refuses writes, so etcd may have newer data: nothing was changed",
-            hint: "finish an interrupted switch-over with --switch-over. To overwrite etcd, open the store with mirror --without-etcd")
-        let wasClosed = try await isStoreClosed()
-        if wasClosed {
-            // A store that follows this etcd has copied any claim that was left there.
-            let copied = try await ask("the store") { () throws(ClientError) in try await store.get(claim.key).value }
-            guard goal == .switchOver, let present = try await presentClaim(), present != copied else { throw closed }
-            try await noteLastLeases()
-        }
+        try await requireOpenStore(for: goal)
+        if closedAt != 0 { try await noteLastLeases() }
         let change = KeyChange(key: claim.key, revision: 0, now: claim)
         revision = try await ask("etcd") { () throws(ClientError) in try await etcd.changeEtcd([change], if: nil) } ?? 0
-        if !wasClosed, try await isStoreClosed() { throw closed }
+        if closedAt == 0, try await isStoreClosed() { throw Self.closed }
     }
 
     private func isStoreClosed() async throws(Failure) -> Bool {
@@ -173,9 +187,7 @@ extension EtcdReturn {
     }
 
     func presentClaim() async throws(Failure) -> Value? {
-        try await ask("etcd") { () throws(ClientError) in
-            try await etcd.etcdPage(from: claim.key, before: claim.key.appending(Bytes([0])), limit: 1)
-        }.entries.first?.value
+        try await ask("etcd") { () throws(ClientError) in try await etcd.etcdEntry(claim.key) }?.value
     }
 
     /// A repeat of the deletion finds no claim, so only a claim of another process counts as a failure.

@@ -1,4 +1,5 @@
 import Base
+import CLI
 import Client
 import Console
 import EventLoop
@@ -10,6 +11,8 @@ import Keyspace
 struct LeaseRelease {
     let etcd: Client
     let store: Client
+    /// The addresses that etcd's members advertised at the switch-over.
+    let advertised: [Endpoint]
 
     /// An etcd that has been down for this long counts as stopped for good, whatever the time to live.
     private static let longestRestart = Interval.seconds(60)
@@ -18,16 +21,22 @@ struct LeaseRelease {
     func run() async throws(Failure) {
         var held = try await ask("the store") { () throws(ClientError) in try await store.leases() }
         var asksAt: [UInt64: Instant] = [:]
-        var (seenAt, knowsMembers) = (Loop.now, false)
+        var seenAt = Loop.now
+        var knowsMembers = false
+        var probe = makeProbe(adding: [])
         while !held.isEmpty {
             var free: Set<UInt64> = []
-            if await etcd.isEtcdStopped() {
+            if await probe.isEtcdStopped() {
                 let downtime = Loop.now - seenAt
                 free = Set(held.filter { downtime > min(.milliseconds($0.ttlMs), Self.longestRestart) + Self.pause }.map(\.id))
             } else {
                 do throws(Failure) {
-                    if !knowsMembers { _ = try await ask("etcd") { () throws(ClientError) in try await etcd.learnEtcdMembers() } }
-                    knowsMembers = true
+                    if !knowsMembers {
+                        let members = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdMembers() }
+                        await probe.close()
+                        probe = makeProbe(adding: members)
+                        knowsMembers = true
+                    }
                     for lease in try await etcd.etcdLeases(held.map(\.id).filter { asksAt[$0] ?? .zero <= Loop.now }) {
                         if lease.ttlMs == 0 { free.insert(lease.id) }
                         asksAt[lease.id] = Loop.now + .milliseconds(lease.leftMs)
@@ -43,10 +52,51 @@ struct LeaseRelease {
                 throw Failure("interrupted: up to \(held.count) leases are still held", code: .noAnswer)
             }
         }
+        await probe.close()
+    }
+
+    /// An advertised address may lead to another cluster. So it gets no password or token, and is only checked for refusing connections.
+    private func makeProbe(adding members: [Endpoint]) -> Client {
+        var options = etcd.options
+        options.etcdLogin = nil
+        return Client(endpoints: Array(Set(etcd.givenEndpoints + advertised + members)), options: options)
+    }
+}
+
+extension Runner {
+    /// Without `etcd`, releases all held leases at once.
+    func releaseLeases(watching etcd: Client?, advertised: [Endpoint], _ loss: LossGuard) async -> Printed {
+        let risk = "a lock that a client holds there could get a second holder here"
+        do throws(Failure) {
+            if let etcd {
+                if try await etcd.etcdTakesWrites() {
+                    try loss.check("etcd takes writes, so \(risk)", remedy: "run --switch-over first, or stop every member of etcd")
+                }
+                try await LeaseRelease(etcd: etcd, store: client, advertised: advertised).run()
+            } else if try await !Migrate.ask("the store", { () throws(ClientError) in try await client.leases() }).isEmpty {
+                try loss.check("etcd may still be running, so \(risk)", remedy: "name etcd's members with --from-etcd to check that")
+                try await Migrate.ask("the store") { () throws(ClientError) in try await client.releaseAllLeases() }
+            }
+            return Printed(line: style == .json ? "{}" : "no lease is held: each expires unless it is renewed here")
+        } catch {
+            return error.printed
+        }
     }
 }
 
 extension Client {
+    /// Tries a write whose condition cannot hold. False if etcd refuses it or does not answer.
+    fileprivate func etcdTakesWrites() async throws(Failure) -> Bool {
+        if await isEtcdStopped() { return false }
+        do throws(ClientError) {
+            _ = try await changeEtcd([KeyChange(key: KeyEntry.claimKey, revision: 0, now: nil)], if: .newClaim(by: 0))
+            return true
+        } catch {
+            guard !error.isAuthRefusal else { throw Failure(error, at: "etcd") }
+            return false
+        }
+    }
+
     static let leasesPerBatch = 5_000
 
     func releaseAllLeases() async throws(ClientError) {
