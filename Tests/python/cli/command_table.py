@@ -108,7 +108,7 @@ LOCAL_ROWS = [
     Row("inspect old.backup", NEVER, "revision"),
     Row("restore old.backup --data-dir restored", NEVER, effect=("inspect restored", "n1")),
     Row("etcd-snapshot old.backup etcd.db", NEVER, effect=("inspect etcd.db", "revision")),
-    Row("import --from-etcd {etcd} --data-dir imported", NEVER, effect=("inspect imported", "n1")),
+    Row("import --from-etcd {etcd} --etcd-user root:pw --data-dir imported", NEVER, effect=("inspect imported", "n1")),
     Row("archive status {archive}", NEVER, "revision"),
     Row("archive verify {archive}", NEVER, "revision"),
     Row("certs ca", NEVER, effect=("cat certs/ca.crt", "BEGIN")),

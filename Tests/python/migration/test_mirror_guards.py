@@ -200,7 +200,8 @@ def test_a_following_store_refuses_linearizable_reads_in_every_api(rig, old):
     ]
     equal([number for number, call in enumerate(calls) if STALE not in refusal(call)], [])
     routes = {"v1/kv/get": {"key": "k"}, "v1/kv/strlen": {"key": "k"}, "v1/kv/keys": {}, "v1/kv/range": {"prefix": "o"}, "v1/kv/usage": {},
-              "v1/kv/search": {"text": "o"}, "v3/kv/range": {"key": "aw=="}, "v3/kv/txn": {"success": [{"request_range": {"key": "aw=="}}]}}
+              "v1/kv/search": {"contains": "o"}, "v3/kv/range": {"key": "aw=="},
+              "v3/kv/txn": {"success": [{"request_range": {"key": "aw=="}}]}}
     for route, body in routes.items():
         answer = httpx.post(f"http://{store.endpoint}/{route}", json=body, timeout=PATIENCE)
         true(answer.status_code == 503 and STALE in answer.text, f"{route}: {answer.text}")
