@@ -73,6 +73,18 @@ final class ConnectionTableTests {
         #expect(evictions.count { !$0.isUrgent } == ConnectionTable.mostLeaving)
     }
 
+    @Test("gives the store's growth the memory of idle connections first, and of watchers last")
+    func memory() {
+        // A table whose guaranteed number is one.
+        table.ledger.resize(memory: 8 * table.ledger.bytesPerConnection)
+        let seats = [connect("watcher"), connect("peer"), connect("listener", .listening), connect("idle"), connect("busy", .busy)]
+        #expect(table.ledger.take(.watchers, for: seats[0].flow) && seats[1].claim(asPeer: 7))
+        table.fit(into: MemoryUse(budget: 8 << 30, measured: 8 << 30, reclaimable: 4 << 30))
+        #expect(evicted == [], "history gives way first")
+        table.fit(into: MemoryUse(budget: 8 << 30, measured: 8 << 30))
+        #expect(evicted == ["idle", "listener", "watcher"])
+    }
+
     @Test("gives each peer a few seats, and frees a seat that is left")
     func peers() {
         let seats = (0..<5).map { _ in connect("peer") }

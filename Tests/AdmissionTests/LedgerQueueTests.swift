@@ -79,7 +79,7 @@ final class LedgerQueueTests {
         let tickets = wait("abc") + wait("x", connection: 2)
         queue.end(tickets[1])
         queue.add(-100)
-        #expect(!queue.hasRoom && scheduledWakes == 0 && turn(seconds: 60) == "")
+        #expect(!queue.hasRoom() && scheduledWakes == 0 && turn(seconds: 60) == "")
         queue.add(-1)
         #expect(turn(seconds: 60) == "axc" && ledger.used(.uploads) == 199)
     }

@@ -105,6 +105,21 @@ struct MemoryTests {
         #expect(cluster.members.map { $0.replica!.replica.compactedRevision } == [revision, revision, revision])
     }
 
+    @Test("History pays for the memory of connections, and writers do not", arguments: [false, true])
+    func connections(isNearlyFull: Bool) {
+        _ = result(.setHistory(HistoryChange(bytes: 1 << 30)))
+        write("a", 0..<20)
+        let revision = leader.replica!.replica.revision
+        leader.turn.connectionBytes = Self.budget / 8
+        measure(isNearlyFull ? bounds.writers : bounds.history)
+        #expect(status.isShort && status.pacings == 0)
+        #expect((leader.replica!.replica.compactedRevision > revision - 20) == isNearlyFull)
+        let writes = (0..<2).map { set("b\($0)") }
+        cluster.run(for: .milliseconds(50))
+        #expect(writes.allSatisfy { leader.answers[$0]?.outcome != nil })
+        #expect(leader.replica!.replica.memory.pace.bytesPerSecond ?? .max == .max)
+    }
+
     enum Ending: CaseIterable { case stall, time, memory }
 
     @Test("Writers are slowed for a reader, until it stalls, takes too long or memory runs out", arguments: Ending.allCases)

@@ -49,7 +49,7 @@ final class EtcdKV {
         _ message: RawSpan, of call: Call, _ decode: (RawSpan) throws(Wire.DecodeFailure) -> Write
     ) throws(Wire.DecodeFailure) -> Write? {
         do { return try decode(message) } catch {
-            let most = store.options.etcdLimits.requestBytes + MemberOptions.messageOverhead
+            let most = store.options.etcdMessageBytes
             guard message.byteCount > most else { throw error }
             call.fail(EtcdStatus.messageTooLarge(message.byteCount, limit: most))
             return nil

@@ -50,6 +50,7 @@ final class Responder {
     ) {
         switch body {
         case .failure(.noRoom): exchange.refuse(store.ledger.refusal(.inbound))
+        case .failure(.noMemory): exchange.refuse(store.ledger.refusal(.scratch))
         case .failure(.tooLarge(let limit)):
             let problem =
                 route.style.isEtcd
@@ -62,7 +63,6 @@ final class Responder {
             // A large body may have to wait for a worker first.
             let patience = route.patience.map { body.count > GatewayLimits.loopBytes ? GatewayLimits.bulkPatience : $0 }
             let deadline = patience.map { Loop.now + $0 } ?? .never
-            if let patience = route.patience { exchange.expire(after: patience, on: store.loop) }
             let record = CallRecord()
             if let name = route.name {
                 record.open(route: name, visit, bytes: body.count)
@@ -73,7 +73,11 @@ final class Responder {
             let call = Call(
                 store, exchange, caller: visit.caller, visit: visit, flow: exchange.http.client.flow, deadline: deadline,
                 dialect: route.dialect, record: record)
-            call.attempt { try route.handler(call, body) }
+            func handle() {
+                if let patience = route.patience { exchange.expire(after: patience, on: store.loop) }
+                call.attempt { try route.handler(call, body) }
+            }
+            if body.count > GatewayLimits.loopBytes { call.reserveScratch(forRequestOf: body.count, then: handle) } else { handle() }
         }
     }
 }

@@ -95,11 +95,26 @@ public final class ConnectionTable {
     }
 
     private func evictForNewcomer(_ seat: Seat) {
+        evict(seat, because: "other clients need the slot: the limit is \(ledger.limit(.connections)) connections")
+    }
+
+    private func evict(_ seat: Seat, because reason: String) {
         move(seat, to: .evicted)
-        let leaving = seats.count - spares.count - ledger.used(.connections)
-        seat.occupant?.evict(
-            because: "other clients need the slot: the limit is \(ledger.limit(.connections)) connections",
-            isUrgent: leaving > Self.mostLeaving)
+        seat.occupant?.evict(because: reason, isUrgent: leavingCount > Self.mostLeaving)
+    }
+
+    private var leavingCount: Int { seats.count - spares.count - ledger.used(.connections) }
+
+    /// Sets the limits from a measurement. Closes connections beyond the guaranteed number if the store has grown into their memory.
+    public func fit(into memory: MemoryUse) {
+        let excess = memory.excess(beside: ledger) / ledger.bytesPerConnection - leavingCount
+        let count = min(excess, ledger.used(.connections) - ledger.guaranteedConnections)
+        ledger.fit(into: memory)
+        guard count > 0 else { return }
+        for seat in EvictionOrder.forMemory(seats).prefix(count) where seat.state == .regular {
+            ledger.countRefusal(.connections)
+            evict(seat, because: "this member is short of memory: use another member, or raise --memory")
+        }
     }
 
     // MARK: Bytes

@@ -14,6 +14,17 @@ enum EvictionOrder {
             .sorted { $0.key < $1.key }.map(\.seat)
     }
 
+    /// When the store needs the memory of connections: idle ones, then listening ones, then watchers and lock waiters. Within each
+    /// kind the newest go first. Peers and requests in progress stay.
+    static func forMemory(_ seats: [Seat]) -> [Seat] {
+        seats.compactMap { seat -> (key: (Int, UInt64), seat: Seat)? in
+            let isPinned = seat.state == .regular && seat.peer == nil && seat.table.ledger.isPinned(seat.flow)
+            guard isPinned || givesWay(seat) else { return nil }
+            let rank = isPinned ? 2 : seat.occupant?.activity == .listening ? 1 : 0
+            return ((rank, .max - seat.flow.connection), seat)
+        }.sorted { $0.key < $1.key }.map(\.seat)
+    }
+
     /// `spares` is oldest first.
     static func amongSpares(_ spares: [Seat]) -> Seat? { spares.largestGroup(by: \.flow.tenant).first }
 

@@ -1,6 +1,9 @@
 extension Ledger {
     /// A watch takes under 1 KiB, so watches get at most an eighth of the memory.
     public static let memoryPerWatch = 8 << 10
+    /// Measured for an idle HTTP/2 connection with one stream, without and with TLS.
+    public static let plainConnectionBytes = 24 << 10
+    public static let secureConnectionBytes = 48 << 10
 
     /// docs/reference/limits.md lists the limits and what happens at each.
     public enum Account: CaseIterable, Sendable {
@@ -16,9 +19,11 @@ extension Ledger {
         case outbound
         /// Bytes of large requests, from their announcement until their response; see `LedgerQueue`.
         case uploads
-        /// The part of `outbound` that HTTP responses hold while they wait for this member; see `LedgerQueue`. Responses that wait for
+        /// The part of `outbound` that HTTP responses hold while they wait for this member; see `LedgerShare`. Responses that wait for
         /// their clients delay nobody, and are evicted when `outbound` is full.
         case httpResponses
+        /// Bytes reserved for large requests and password hashes; see `ScratchQueue`. Its limit is the free memory.
+        case scratch
         /// Bytes of cancelled requests that are still being worked on.
         case abandonedBytes
         case watchers, watchedBytes, lockWaiters, healthWatchers, dashboards
@@ -47,6 +52,7 @@ extension Ledger.Account {
         case .outbound: buffer(6, atMost: 512 << 20, messages: 4)
         case .uploads: min(memory / 64, 16 << 20)
         case .httpResponses: Self.outbound.limit(memory: memory, descriptors: descriptors, maxMessageBytes: maxMessageBytes) / 4
+        case .scratch: memory
         case .watchers: max(100_000, memory / Ledger.memoryPerWatch)
         case .watchedBytes: buffer(12, atMost: 256 << 20) / 4
         case .lockWaiters: 10_000
@@ -63,8 +69,8 @@ extension Ledger.Account {
         case .calls, .watchers, .lockWaiters, .healthWatchers: 128
         case .watchedBytes: 256 << 10
         case .dashboards: 1
-        case .connections, .pinnedConnections, .inbound, .outbound, .uploads, .httpResponses, .abandonedBytes, .fetches, .callsOut,
-            .backups:
+        case .connections, .pinnedConnections, .inbound, .outbound, .uploads, .httpResponses, .scratch, .abandonedBytes, .fetches,
+            .callsOut, .backups:
             0
         }
     }
@@ -88,6 +94,7 @@ extension Ledger.Account {
         case .outbound: ("outbound_bytes", "bytes of unread responses")
         case .uploads: ("upload_bytes", "bytes of large requests")
         case .httpResponses: ("http_response_bytes", "bytes of HTTP responses")
+        case .scratch: ("scratch_bytes", "bytes for large requests and sign-ins")
         case .abandonedBytes: ("abandoned_bytes", "bytes of cancelled requests")
         case .watchers: ("watchers", "watchers")
         case .watchedBytes: ("watched_bytes", "bytes of watched keys")

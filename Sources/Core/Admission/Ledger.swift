@@ -14,10 +14,16 @@ public final class Ledger: @unchecked Sendable {
     }
 
     /// One for each account. Inline, because every request changes several.
-    @usableFromInline var balances: InlineArray<16, Balance>
+    @usableFromInline var balances: InlineArray<17, Balance>
     /// What each connection has taken with `take`. Invariant: no value is zero.
     private var holdings: [Holding: Int] = [:]
     private var outboundLimits = (usual: 0, short: 0)
+    /// The budget, and the limits that hold while memory is free.
+    private var usual = (memory: 0, connections: 0, pinned: 0)
+    private var affordableInbound = Int.max
+    public var bytesPerConnection = Ledger.plainConnectionBytes
+    /// Whether clients sign in, so that a password hash must fit.
+    public var hasUsers = false
     private let fixed: (descriptors: Int, maxMessageBytes: Int, limits: [Account: Int])
 
     /// `limits` replaces the derived limits of some accounts.
@@ -33,11 +39,48 @@ public final class Ledger: @unchecked Sendable {
                 ?? account.limit(memory: memory, descriptors: fixed.descriptors, maxMessageBytes: fixed.maxMessageBytes)
         }
         outboundLimits = (limit(.outbound), min(limit(.outbound), max(limit(.outbound) / 4, 4 * fixed.maxMessageBytes)))
+        usual = (memory, limit(.connections), limit(.pinnedConnections))
     }
 
     @inlinable public func used(_ account: Account) -> Int { balances[account.index].used }
     @inlinable public func limit(_ account: Account) -> Int { balances[account.index].limit }
     public func refusals(_ account: Account) -> UInt64 { balances[account.index].refusals }
+
+    // MARK: Limits that follow the free memory
+
+    /// Connections may always take an eighth of the budget, which fits beside a full store. A password hash takes up to half of that.
+    var guaranteedConnections: Int {
+        let forHash = hasUsers ? min(MemoryUse.largestScratch, usual.memory / 16) : 0
+        return (usual.memory / 8 - forHash) / bytesPerConnection
+    }
+
+    /// Whether to take `more` bytes of a long request that has reserved nothing. While memory is short, such requests share a third of
+    /// the inbound buffer, and a longer one is received alone. Counts a refusal when it returns false.
+    public func hasMemory(toReceive more: Int, holding own: Int) -> Bool {
+        let total = used(.inbound) + more
+        if total <= max(affordableInbound, limit(.inbound) / 3) || total - own <= limit(.inbound) / 8 { return true }
+        countRefusal(.scratch)
+        return false
+    }
+
+    public var isLimitedByMemory: Bool { limit(.connections) < usual.connections }
+
+    /// Whether this measurement would refuse some of the present connections.
+    public func isShortOfConnections(_ memory: MemoryUse) -> Bool { used(.connections) >= affordableConnections(memory) / 6 * 5 }
+
+    func fit(into memory: MemoryUse) {
+        let affordable = affordableConnections(memory)
+        // Watchers that were admitted under a higher limit must not lock out writers, who could free memory.
+        let withWriters = max(affordable, used(.pinnedConnections) + guaranteedConnections / 6)
+        balances[Account.connections.index].limit = min(usual.connections, withWriters)
+        balances[Account.pinnedConnections.index].limit = min(usual.pinned, affordable - affordable / 6)
+        balances[Account.scratch.index].limit = memory.freeBytes
+        affordableInbound = used(.inbound) + memory.roomForRequests
+    }
+
+    private func affordableConnections(_ memory: MemoryUse) -> Int {
+        max(guaranteedConnections, used(.connections) + memory.roomForConnections(beside: self) / bytesPerConnection)
+    }
 
     // MARK: For callers that know what their connection holds
 
@@ -112,6 +155,8 @@ public final class Ledger: @unchecked Sendable {
     /// Names the limit that has just refused a request for `account`.
     public func explainRefusal(_ account: Account) -> String {
         let full = account.pinsConnection && used(account) < limit(account) ? .pinnedConnections : account
-        return "this member is at its limit of \(limit(full)) \(full.unit); retry later or use another member"
+        let followsMemory = full == .scratch || isLimitedByMemory && [.connections, .pinnedConnections].contains(full)
+        let remedy = followsMemory ? "retry later, use another member, or raise --memory" : "retry later or use another member"
+        return "this member is at its limit of \(limit(full)) \(full.unit); \(remedy)"
     }
 }

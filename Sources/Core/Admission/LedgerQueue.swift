@@ -51,7 +51,8 @@ public final class LedgerQueue: @unchecked Sendable {
 
     // MARK: Space
 
-    public var hasRoom: Bool { fits(0) }
+    /// `own`: the caller's part of the account.
+    public func hasRoom(beside own: Int = 0) -> Bool { ledger.used(account) - own < max(ledger.limit(account), 1) }
 
     /// Counts bytes regardless of the limit. A negative amount is released. All changes to the account must come through here.
     public func add(_ bytes: Int) {
@@ -64,7 +65,7 @@ public final class LedgerQueue: @unchecked Sendable {
 
     // MARK: Waiting
 
-    /// Calls `resume` once the account is below its limit, however long that takes.
+    /// Calls `resume` once the account is below its limit, however long that takes. A call that holds bytes waits by `LedgerShare`.
     public func wait(for flow: Flow, resume: @escaping () -> Void) -> Ticket { enqueue(Ticket(bytes: 0, since: nil), flow, resume) }
 
     /// The ticket is granted at once, or `resume` is called when its wait is over.

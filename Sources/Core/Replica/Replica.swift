@@ -97,6 +97,7 @@ public struct Replica: ~Copyable {
         }
         core.hearPeers(&turn)
         if upkeep.isDirty || turn.concernsUpkeep { hearUpkeep(&turn, into: &effects) }
+        memory.connectionBytes = turn.connectionBytes
         memory.step(measured: turn.memoryInUse.take(), &snapshotter, &core, into: &effects)
         forwarder.settle(&turn.forwardResults, &core, into: &effects)
         redispatchHeld(into: &effects)

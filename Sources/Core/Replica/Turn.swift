@@ -14,6 +14,8 @@ public struct Turn: ~Copyable, Sendable {
     public var wallMs: UInt64
     /// Bytes of memory that the process uses, if they were measured for this turn.
     public var memoryInUse: Int?
+    /// The part of that memory which connections take.
+    public var connectionBytes = 0
     /// See `Speed.delay`.
     public var processorDelay = Interval.zero
     /// From peers, in order of arrival.

@@ -17,9 +17,10 @@ public enum EtcdStatus {
     public static let leaderFailed = Status(.unavailable, "etcdserver: request timed out, possibly due to previous leader failure")
     public static let stopped = Status(.unavailable, "etcdserver: server stopped")
 
-    /// grpc-go refuses such a message before etcd sees it.
-    public static func messageTooLarge(_ length: Int, limit: Int) -> Status {
-        Status(.resourceExhausted, "grpc: received message larger than max (\(length) vs. \(limit))")
+    /// grpc-go refuses such a message before etcd sees it. A message that etcd would refuse too is told `etcdLimit`, whichever `limit`
+    /// has refused it here.
+    public static func messageTooLarge(_ length: Int, limit: Int, etcdLimit: Int = .max) -> Status {
+        Status(.resourceExhausted, "grpc: received message larger than max (\(length) vs. \(length > etcdLimit ? etcdLimit : limit))")
     }
 
     public static func malformed(_ detail: String) -> Status { Status(.internal, "grpc: error unmarshalling request: \(detail)") }

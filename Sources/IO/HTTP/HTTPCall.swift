@@ -10,6 +10,8 @@ public final class HTTPCall {
         case tooLarge(limit: Int)
         /// The ledger has no room for it now.
         case noRoom
+        /// The member is short of memory, and is receiving other long bodies.
+        case noMemory
     }
 
     public let head: HTTPHead
@@ -30,13 +32,13 @@ public final class HTTPCall {
     private var hasWholeBody = false
     private var onBody: ((Result<Bytes, BodyRefusal>) -> Void)?
     private var held = (inbound: 0, outbound: 0)
-    private var onRoom: [() -> Void] = []
-    private var roomTicket: LedgerQueue.Ticket?
+    private let share: LedgerShare
     private var blockedTicks = 0
 
     init(_ head: HTTPHead, from client: HTTPClient, over transport: any HTTPTransport, of server: HTTPServer) {
         (self.head, self.client, self.transport, self.server) = (head, client, transport, server)
         began = server.loop.turnTime
+        share = LedgerShare(in: server.room)
     }
 
     public var isClosed: Bool { transport == nil }
@@ -79,6 +81,7 @@ public final class HTTPCall {
         let limit = server.limits.bodyBytes
         if size <= min(limit, HTTPLimits.shortBytes) { return nil }
         if max(size, head.contentLength ?? 0) > limit { return .tooLarge(limit: limit) }
+        guard server.ledger.hasMemory(toReceive: more, holding: size) else { return .noMemory }
         return server.hasStalledBodies || server.ledger.admits(.inbound, more, holding: size) ? nil : .noRoom
     }
 
@@ -136,26 +139,19 @@ public final class HTTPCall {
     public func countRequest(_ bytes: Int) { hold(inbound: bytes) }
 
     /// Whether to start a large response now.
-    public var hasRoom: Bool { server.room.hasRoom }
+    public var hasRoom: Bool { share.hasRoom }
 
     /// Calls `work` once there is room, unless the call is closed by then.
     public func whenRoom(_ work: @escaping () -> Void) {
         guard !isClosed else { return }
-        if onRoom.isEmpty { roomTicket = server.room.wait(for: client.flow, resume: useRoom) }
-        onRoom.append(work)
+        share.whenRoom(for: client.flow) { if !self.isClosed { work() } }
     }
-
-    private func useRoom() { for work in exchange(&onRoom, with: []) where !isClosed { work() } }
 
     func tick() {
         if !hasWholeBody, server.loop.turnTime - began >= server.limits.bodyTimeout { return refuse(408, server.limits.lateBody) }
-        let wasWaiting = isWaitingForClient
         blockedTicks = isWritable ? 0 : blockedTicks + 1
-        if isWaitingForClient != wasWaiting { server.room.add(wasWaiting ? held.outbound : -held.outbound) }
+        share.isWaitingForClient = blockedTicks >= 2
     }
-
-    /// It was not writable at two ticks in a row.
-    private var isWaitingForClient: Bool { blockedTicks >= 2 }
 
     /// The client may stop reading for any time, so the handler must obey `isWritable`.
     public func countAsLongLived() { transport?.countAsLongLived() }
@@ -176,7 +172,7 @@ public final class HTTPCall {
         guard let transport, inbound != 0 || outbound != 0 else { return }
         held = (held.inbound + inbound, held.outbound + outbound)
         server.unsentBytes += outbound
-        if !isWaitingForClient { server.room.add(outbound) }
+        share.bytes = held.outbound
         transport.hold(inbound: inbound, outbound: outbound)
     }
 
@@ -188,9 +184,9 @@ public final class HTTPCall {
     }
 
     private func close() -> (any HTTPTransport)? {
-        if let ticket = roomTicket.take() { server.room.end(ticket) }
+        share.end()
         hold(inbound: -held.inbound, outbound: -held.outbound)
-        (onCancel, onWritable, onShutdown, onBody, onRoom, body) = (nil, nil, nil, nil, [], .success([]))
+        (onCancel, onWritable, onShutdown, onBody, body) = (nil, nil, nil, nil, .success([]))
         server.calls[ObjectIdentifier(self)] = nil
         return transport.take()
     }

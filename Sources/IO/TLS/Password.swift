@@ -28,6 +28,12 @@ public enum Password {
         return made.count == known.count && CRYPTO_memcmp(made.array, known.array, made.count) == 0
     }
 
+    /// The memory that `hash` takes, or `matches` for a `known` hash.
+    public static func scratchBytes(for password: Bytes, known: Bytes = Bytes(), _ scheme: Scheme) -> Int {
+        let usesBcrypt = known.isEmpty ? scheme == .bcrypt && password.count <= 72 : bcryptCost(of: known) != nil
+        return usesBcrypt ? 0 : 32 << 20
+    }
+
     /// Nil when `hash` is not a bcrypt hash, such as `$2a$10$…`.
     public static func bcryptCost(of hash: Bytes) -> Int? {
         guard hash.count == 60, hash.hasPrefix("$2a$") || hash.hasPrefix("$2b$") || hash.hasPrefix("$2y$") else { return nil }

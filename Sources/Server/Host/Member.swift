@@ -34,7 +34,7 @@ public actor Member {
     private let directory: DirectoryKeeper
     private let hold: StartHold
 
-    private var gauge: MemoryGauge
+    private let memory: MemoryKeeper
     private let delayGauge: DelayGauge
     private var effects = NodeEffects()
     private var turns: TurnEnd?
@@ -54,7 +54,8 @@ public actor Member {
         let starter = started.starter
         engine = Engine(started.node, startedBy: starter)
         store = Store(engine, on: loop, options: options, ledger: server.ledger, audit: audit, log: log)
-        gauge = MemoryGauge(options)
+        memory = MemoryKeeper(store, server, log: log)
+        server.etcdMessageBytes = options.etcdMessageBytes
         delayGauge = DelayGauge(loop)
         threads = Threads(loop, engine, directory.files)
         self.directory = DirectoryKeeper(directory, engine, on: loop, log: log)
@@ -86,10 +87,11 @@ public actor Member {
         engine.starter.follow(engine)
         timer = EventLoop.Timer(loop) { [unowned self] in armedFor = .never }
         turns = loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
-        every(.milliseconds(250)) { [grpc, store] in
+        every(.milliseconds(250)) { [grpc, store, memory] in
             store.engine.starter.tick(isReady: store.cluster.isReady)
             grpc.updateHealth()
             store.gate.renewTokensIfDue()
+            memory.review()
         }
         every(.seconds(1)) { [peers, telemetry, directory, threads] in
             directory.raiseCopyFloor()
@@ -118,8 +120,7 @@ public actor Member {
         log.notice("the memory limit has changed from \(store.options.memory.bytes >> 20) MiB to \(budget.bytes >> 20) MiB")
         store.options.memory = budget
         if let warning = store.options.memoryWarning { log.warning("\(warning)") }
-        gauge = MemoryGauge(store.options)
-        store.ledger.resize(memory: budget.bytes)
+        memory.resize()
         engine.input.heard.append(.resized(store.options.fittedReplicaLimits, store.options.parameters))
     }
 
@@ -151,16 +152,13 @@ public actor Member {
     private func takeTurn() {
         defer { arm() }
         let now = loop.now
-        guard !engine.input.isEmpty || now >= engine.node.deadline else { return }
+        guard !engine.input.isEmpty || now >= engine.node.deadline || memory.wantsTurn else { return }
         let wallMs = wallMilliseconds()
         if http?.takeAbandoned() == true || grpc.server.hasAbandonedCalls { store.requests.dropAbandonedWrites() }
         engine.input.turn.now = now
         engine.input.turn.processorDelay = delayGauge.delay
         engine.input.turn.wallMs = wallMs
-        if let bytes = gauge.measure(at: now, allocated: engine.node.replica.bytesWritten + store.watches.allocatedBytes) {
-            engine.input.turn.memoryInUse = bytes
-            store.ledger.setShortOfMemory(engine.node.replica.memoryStatus.isShort)
-        }
+        memory.prepareTurn(at: now, allocated: engine.node.replica.bytesWritten + store.watches.allocatedBytes)
         telemetry.willStep()
         engine.node.step(&engine.input, into: &effects)
         telemetry.didStep(since: now)

@@ -26,8 +26,10 @@ extension MemberOptions {
         return limits
     }
 
+    /// The largest message that etcd would take with these settings.
+    public var etcdMessageBytes: Int { etcdLimits.requestBytes + Self.messageOverhead }
     /// The largest message that a client may send.
-    public var maxMessageBytes: Int { max(5 << 20, etcdLimits.requestBytes + Self.messageOverhead) }
+    public var maxMessageBytes: Int { max(5 << 20, etcdMessageBytes) }
 
     /// A share of the memory budget that holds at least two of the largest messages.
     func buffer(_ divisor: Int, atMost most: Int) -> Int { max(memory.share(divisor, atMost: most), 2 * maxMessageBytes) }

@@ -39,7 +39,7 @@ struct MemoryGauge: ~Copyable {
     }
 
     /// Resource limits also count pages that are not resident, so the share that is used of each limit counts too.
-    private func read() -> Int? {
+    func read() -> Int? {
         var buffer = [UInt8](repeating: 0, count: 128)
         let count = pread(file, &buffer, buffer.count, 0)
         guard count > 0 else { return nil }

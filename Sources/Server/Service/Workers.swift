@@ -11,10 +11,14 @@ final class Workers {
     final class Slot {
         private let id: RequestID
         private let workers: Workers
+        fileprivate var reservation: ScratchQueue.Ticket?
 
         fileprivate init(_ id: RequestID, of workers: Workers) { (self.id, self.workers) = (id, workers) }
 
-        deinit { workers.engine.input.released.append(id) }
+        deinit {
+            workers.engine.input.released.append(id)
+            if let reservation { workers.scratch?.end(reservation) }
+        }
 
         func run<Made: Sendable>(_ work: @escaping @Sendable () -> Made, then: @escaping (Made) -> Void) {
             let isUnderWay = workers.loop.work(work) { made in withExtendedLifetime(self) { then(made) } }
@@ -22,6 +26,8 @@ final class Workers {
         }
     }
 
+    /// Set when the member starts to serve.
+    var scratch: ScratchQueue?
     private let loop: Loop
     private let engine: Engine
     private let requests: Requests
@@ -34,9 +40,18 @@ final class Workers {
         }
     }
 
-    /// For work that outlives the call that asked for it.
-    func take(_ worker: Worker, for flow: Flow, then: @escaping (Result<Slot, Failure>) -> Void) {
-        requests.submitAsMember(.slot(worker), adjust: { $0.flow = flow }, then: { [self] in then(slot(in: $0)) })
+    /// For work that outlives the call that asked for it. The slot comes with a reservation of `scratchBytes`.
+    func take(_ worker: Worker, for flow: Flow, scratchBytes: Int = 0, then: @escaping (Result<Slot, Failure>) -> Void) {
+        func reserve(_ answer: Answer) {
+            let result = slot(in: answer)
+            guard scratchBytes > 0, let scratch, case .success(let slot) = result else { return then(result) }
+            // The loop goes on receiving requests while the work runs.
+            let bytes = scratchBytes + scratchBytes / 3
+            let ticket = scratch.reserve(bytes, for: flow, at: loop.now) { then($0 ? result : .failure(.tooManyWaiting)) }
+            slot.reservation = ticket
+            if ticket.isGranted { then(result) }
+        }
+        requests.submitAsMember(.slot(worker), adjust: { $0.flow = flow }, then: reserve)
     }
 
     private func slot(in answer: Answer) -> Result<Slot, Failure> {
@@ -45,6 +60,16 @@ final class Workers {
 }
 
 extension Call {
+    /// Runs `then` once there is memory to decode and commit a request of this length. The call holds that memory until it ends.
+    public func reserveScratch(forRequestOf length: Int, then: @escaping () -> Void) {
+        guard let scratch = store.workers.scratch else { return then() }
+        let ticket = scratch.reserve(ScratchQueue.bytes(forRequestOf: length), for: flow, at: store.loop.now) { [self] isGranted in
+            if isGranted { then() } else { fail(store.ledger.refusal(.scratch)) }
+        }
+        whenEnded { scratch.end(ticket) }
+        if ticket.isGranted { then() }
+    }
+
     /// Decodes or encodes something large, off the loop. `hasWritten`: a refusal must not say that nothing was applied.
     public func work<Made: Sendable>(hasWritten: Bool = false, _ work: @escaping @Sendable () -> Made, then: @escaping (Made) -> Void) {
         func run(_ slot: Workers.Slot) { if !isClosed { slot.run(work) { [self] in if !isClosed { then($0) } } } }

@@ -40,7 +40,8 @@ public final class Telemetry {
     private var damages: Int
     /// Only requests about keys count in the charts. The page's own polling would otherwise fill them.
     private lazy var keyMethods = server.clientStatistics.keys
-        .filter { $0.hasPrefix("/swiftwater.v1.KV/") || $0.hasPrefix("/etcdserverpb.KV/") }.map { MethodPath($0) }
+        .filter { $0.hasPrefix("/swiftwater.v1.KV/") || $0.hasPrefix("/etcdserverpb.KV/") }
+        .filter { !CallDurations.isOpenEnded($0) }.map { MethodPath($0) }
 
     init(_ store: Store, _ peers: Peers, _ server: GRPCServer, _ disk: DiskRunner, _ tracer: Tracer?, wasDamaged: Bool, log: Logger) {
         (self.store, self.peers, self.server, self.disk, self.tracer) = (store, peers, server, disk, tracer)

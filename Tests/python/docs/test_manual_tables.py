@@ -125,8 +125,8 @@ def test_limits_that_derive_from_memory(cluster, memory, quota):
     text = metrics(cluster)
     assert int(re.search(r"^swiftwater_quota_bytes (\d+)", text, re.M)[1]) >> 20 == quota >> 20
     reported = {name: int(limit) for name, limit in re.findall(r'ledger_limit\{account="(\w+)"\} (\d+)', text)}
-    # These depend on the host's file descriptor limit.
-    del reported["connections"], reported["pinned_connections"]
+    # These depend on the host's file descriptor limit, and on the memory that is free.
+    del reported["connections"], reported["pinned_connections"], reported["scratch_bytes"]
 
     def documented(counts, share, maximum):
         least = re.search(r"at least ([\d,]+)", counts)

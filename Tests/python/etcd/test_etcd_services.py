@@ -339,7 +339,7 @@ def test_an_election_refuses_an_empty_key_and_a_large_value(store):
 
 @pytest.mark.parametrize(("size", "code", "text"), [
     (1, "INTERNAL", "grpc: error unmarshalling request: "),
-    (6_000_000, "RESOURCE_EXHAUSTED", "grpc: received message larger than max (6000000 vs. ")])
+    *[(size, "RESOURCE_EXHAUSTED", f"grpc: received message larger than max ({size} vs. 2097152)") for size in (2_200_000, 6_000_000)]])
 def test_a_malformed_or_huge_message_gets_the_error_of_grpc_go(store, size, code, text):
     refused = store.channel.unary_unary("/etcdserverpb.KV/Put").future(b"\x0a" * size, timeout=SECONDS)
     expect((refused.code().name, refused.details()[:len(text)]), (code, text))

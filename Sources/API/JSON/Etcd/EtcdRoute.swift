@@ -47,7 +47,7 @@ final class EtcdRoute {
 
     private func run(_ call: Call, _ messages: [Bytes]) {
         if let long = messages.first(where: { $0.count > maxMessageBytes }) {
-            return call.fail(EtcdStatus.messageTooLarge(long.count, limit: maxMessageBytes))
+            return call.fail(EtcdStatus.messageTooLarge(long.count, limit: maxMessageBytes, etcdLimit: call.store.options.etcdMessageBytes))
         }
         // A keep-alive is short, so it is still answered after a half-close.
         if waits, path != "/etcdserverpb.Lease/LeaseKeepAlive" { call.web.http.cancelOnHalfClose() }

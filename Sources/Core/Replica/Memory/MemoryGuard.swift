@@ -29,6 +29,8 @@ struct MemoryGuard: ~Copyable {
     private(set) var status = MemoryStatus()
     private(set) var deadline = Instant.never
     var bounds: MemoryBounds
+    /// See `Turn.connectionBytes`.
+    var connectionBytes = 0
     /// What the process used beyond the counted bytes, when it was last measured. Small keys count more than they take, but it is never
     /// negative: deleting them needs that difference.
     private var overhead = 0
@@ -162,8 +164,13 @@ struct MemoryGuard: ~Copyable {
         let (active, now) = (pins.readers.filter { $0.progress.isActive(core) }, core.now)
         let awaitsReaders = active.reduce(0) { $0 + $1.bytes } >= bounds.leastGain
         guard awaitsReaders || core.keyspace.pastBytes > bounds.leastGain else { return backpressure = nil }
+        // Idle clients must not slow writers, so history alone pays for the memory of connections.
+        if !awaitsReaders, status.bytesInUse - connectionBytes < bounds.history, status.bytesInUse < bounds.critical {
+            backpressure = Backpressure(bytesPerSecond: .max, sparesRecentHistory: status.bytesInUse < bounds.readers)
+            return
+        }
         for reader in active where awaitsReaders { pins.updateProgress(of: reader.id) { $0.pacedSince = $0.pacedSince ?? now } }
-        if backpressure == nil { status.pacings += 1 }
+        if backpressure?.bytesPerSecond ?? .max == .max { status.pacings += 1 }
         backpressure = Backpressure(
             bytesPerSecond: bounds.writePace(inUse: status.bytesInUse), sparesRecentHistory: status.bytesInUse < bounds.critical)
     }

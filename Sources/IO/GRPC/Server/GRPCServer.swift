@@ -49,6 +49,11 @@ public final class GRPCServer: @unchecked Sendable {
         get { core.onCallMeasured }
         set { core.onCallMeasured = newValue }
     }
+    /// The limit on a message that etcd would have with this server's settings; see `EtcdStatus.messageTooLarge`.
+    public var etcdMessageBytes: Int {
+        get { core.etcdMessageBytes }
+        set { core.etcdMessageBytes = newValue }
+    }
     private var onDepartures: [() -> Void] = []
     /// The first listener that serves peers.
     private var peerListener: (role: ListenerRole, security: ServerSecurity?)?
@@ -162,6 +167,7 @@ public final class GRPCServer: @unchecked Sendable {
     public var options: ServerOptions { core.options }
     public var ledger: Ledger { core.ledger }
     public var connections: ConnectionTable { core.connections }
+    public var scratch: ScratchQueue { core.scratch }
     public var connectionCount: Int { links.count }
     public var openCallCount: Int { core.openCalls }
     /// Whether a handler still holds a call whose stream is gone.

@@ -49,6 +49,7 @@ extension ServerCall {
     /// Hands the only message to the handler. `onlyIfShort`: a long one goes to `LongRequests` instead.
     func dispatchHeldMessage(onlyIfShort: Bool = false) {
         guard phase == .running, let session, let held = heldMessage, case .message(let handler) = serverMethod?.handler else { return }
+        guard onlyIfShort || reserveScratch(forMessageOf: held.count, session) else { return }
         held.withUnsafeBytes { sent in
             guard let message = onlyIfShort ? messageIfShort(sent, session) : decompressed(sent) else { return }
             heldMessage = nil
@@ -79,7 +80,7 @@ extension ServerCall {
             return message
         } catch {
             if case .tooLong(let length, _) = error, EtcdStatus.appliesTo(path) {
-                abort(EtcdStatus.messageTooLarge(length, limit: limit))
+                abort(EtcdStatus.messageTooLarge(length, limit: limit, etcdLimit: session?.core.etcdMessageBytes ?? .max))
             } else {
                 abort(error.status)
             }

@@ -33,7 +33,28 @@ extension ServerCall {
         }
     }
 
-    func endUpload(_ session: ServerSession) { if let upload = upload.take() { session.core.uploads.end(upload) } }
+    /// Smaller requests reserve no scratch memory. They are decoded one at a time, and the scheduler bounds those that wait.
+    private static let leastScratchRequest = 256 << 10
+    /// An estimate, because the length of a compressed message shows only as it is decompressed.
+    private static let compressionRatio = 8
+
+    /// False: the call waits for memory to decode its message, and then takes another turn in `LongRequests`.
+    func reserveScratch(forMessageOf count: Int, _ session: ServerSession) -> Bool {
+        if let scratch { return scratch.isGranted }
+        let core = session.core
+        let length = assembler.isCompressed ? min(count * Self.compressionRatio, core.options.maxMessageBytes) : count
+        guard length > Self.leastScratchRequest, policy.access == .client else { return true }
+        scratch = core.scratch.reserve(ScratchQueue.bytes(forRequestOf: length), for: flow, at: core.now) { [self] isGranted in
+            guard isGranted else { return refuse(at: .scratch) }
+            self.session?.addLongRequest(LongRequests.Call(stream: streamID, isCompressed: assembler.isCompressed))
+        }
+        return scratch?.isGranted == true
+    }
+
+    func endUpload(_ session: ServerSession) {
+        if let upload = upload.take() { session.core.uploads.end(upload) }
+        if let scratch = scratch.take() { session.core.scratch.end(scratch) }
+    }
 
     func widenWindow() {
         guard let session, session.core.initialWindowBytes < session.core.options.streamWindowBytes, !isHalfClosed else { return }

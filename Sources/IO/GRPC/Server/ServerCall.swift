@@ -67,6 +67,7 @@ public final class ServerCall: ServerStream, ListedCall, @unchecked Sendable {
     var serverMethod: ServerMethod?
     var assembler = MessageAssembler()
     var upload: LedgerQueue.Ticket?
+    var scratch: ScratchQueue.Ticket?
     /// Why input is collected in `heldMessage` instead of decoded; nil when it is decoded.
     var inputWaits: InputWait?
     enum InputWait { case held, atGate, inLongRequests }

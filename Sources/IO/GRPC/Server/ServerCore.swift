@@ -53,6 +53,9 @@ final class ServerCore {
     var now: Instant
     let slice: TimeSlice
     let uploads: LedgerQueue
+    let scratch: ScratchQueue
+    /// See `GRPCServer.etcdMessageBytes`.
+    var etcdMessageBytes = Int.max
     /// What a client may send on a new stream unasked. Hundreds of waiting uploads fit into the inbound buffer.
     let initialWindowBytes: Int
     /// Below the limit for all connections: a connection that holds too much loses a call, and is not evicted.
@@ -72,6 +75,7 @@ final class ServerCore {
         ledger = options.ledger
         connections = ConnectionTable(ledger: ledger)
         uploads = LedgerQueue(for: .uploads, in: ledger) { queue in slice.add(to: .input, for: .member) { queue.wake(at: slice.now) } }
+        scratch = ScratchQueue(ledger: ledger)
         initialWindowBytes = min(options.streamWindowBytes, max(64 << 10, ledger.limit(.inbound) / 1_024))
         inboundBytesPerConnection = min(options.maxInboundBytesPerConnection, ledger.limit(.inbound) / 8 * 7)
         deadlines = TimeoutWheel(tick: .milliseconds(5), slots: 2048, now: now)

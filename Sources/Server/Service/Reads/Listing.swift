@@ -36,6 +36,7 @@ public final class Listing {
     private var source: RangeSource?
     private var slice: Slice
     private var isScheduled = false
+    private var isCounted = false
 
     /// `version`: the request that froze the source.
     init(_ call: Call, _ source: RangeSource, of version: RequestID, _ content: Content, first: Slice, each: @escaping (Slice) -> Void) {
@@ -44,13 +45,7 @@ public final class Listing {
 
     /// `isOneMessage`: the slices are parts of a single message, within which a client looks for no status.
     func begin(isOneMessage: Bool = false) {
-        switch source {
-        case .version(let keyspace, let scan):
-            call.exchange.countUnsent(keyspace.ownBytes)
-            call.store.versions.narrow(version, to: scan)
-        case .found(let found): call.exchange.countUnsent(found.heldBytes)
-        case nil: break
-        }
+        if case .found(let found) = source { call.exchange.countUnsent(found.heldBytes) }
         call.store.versions.whenTooOld(version) { [self] in
             if isOneMessage, !slice.isFirst { call.exchange.interrupt() }
             call.fail(call.readTooSlow)
@@ -58,7 +53,18 @@ public final class Listing {
         // After a slow reader this may be the last holder of every key.
         call.whenEnded { [self] in if let source = source.take() { call.store.loop.letGo(of: source) } }
         call.exchange.onWritable = { self.schedule() }
+        // Most listings end in their first step, and a burst of those must not fill the buffer for responses.
+        if !call.exchange.isWritable || !call.exchange.hasRoom { narrow() }
         schedule()
+    }
+
+    /// Lets go of the keys that are not to be sent, and counts what the rest takes.
+    private func narrow() {
+        guard !slice.isLast, !call.isClosed, case .version(let keyspace, let scan) = source else { return }
+        let rest = keyspace.narrowed(to: scan)
+        source = .version(rest, scan)
+        call.store.versions.narrow(version, to: scan)
+        if !exchange(&isCounted, with: true) { call.exchange.countUnsent(rest.ownBytes) }
     }
 
     private func schedule() {
@@ -69,7 +75,10 @@ public final class Listing {
 
     private func step() {
         isScheduled = false
-        defer { schedule() }
+        defer {
+            narrow()
+            schedule()
+        }
         guard !call.isClosed, call.exchange.hasRoom else { return }
         call.store.versions.noteProgress(of: version)
         switch source {
@@ -93,9 +102,7 @@ public final class Listing {
         case .entries, .entriesAlone, .entriesWithValues: slice.entries = keyspace.nextSlice(&scan, of: content)
         }
         slice.isLast = scan.isFinished
-        guard !scan.isFinished else { return }
-        source = .version(keyspace.narrowed(to: scan), scan)
-        call.store.versions.narrow(version, to: scan)
+        source = .version(keyspace, scan)
     }
 }
 

@@ -102,7 +102,8 @@ public final class Watches {
     /// The least limit on watches does not fit beside a small member's full store. Up to their usual share, they are never refused here.
     private var isOutOfMemory: Bool {
         let (used, budget) = (engine.node.replica.memoryStatus.bytesInUse, engine.node.replica.limits.memoryBytes)
-        return watches.count >= budget / Ledger.memoryPerWatch && used >= budget - max(Self.roomForWrites, budget / 16)
+        let roomForSignIns = engine.node.replica.isAuthOn ? MemoryUse.largestScratch : 0
+        return watches.count >= budget / Ledger.memoryPerWatch && used >= budget - max(Self.roomForWrites + roomForSignIns, budget / 16)
     }
 
     private func refuseForMemory() -> Failure {
