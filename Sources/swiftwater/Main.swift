@@ -19,6 +19,8 @@ struct Main {
         for (word, offset) in PasswordArguments.find(in: words) {
             (CommandLine.unsafeArgv[word + 1]! + offset).update(repeating: CChar(UInt8(ascii: "x")), count: words[word].count - offset)
         }
+        _ = Interrupts.ignoredAtStart
+        CommandGuard.runIfRequested(words)
         exit(Program().run(words).rawValue)
     }
 }
