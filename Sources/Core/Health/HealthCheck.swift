@@ -36,6 +36,7 @@ public struct HealthCheck: Sendable {
     public var hasUsers = false
     public var isStoreFull = false
     public var isMirror = false
+    public var hasLostMirror = false
     public var hasLossyLink = false
     /// Why its start does not let it serve.
     public var obstacle: String?
@@ -175,11 +176,15 @@ public struct HealthCheck: Sendable {
 
     private var service: String {
         let route = problems.isEmpty ? "" : " through \(names(with: nil).listed)"
-        if isMirror { return "Reads work\(route). The store refuses writes while it mirrors another one." }
+        if isMirror { return "Only local reads work\(route): the store mirrors etcd, or has handed over to it." }
         return "Reads and \(isStoreFull ? "deletes" : "writes") work\(route)."
     }
 
     private var lesserProblem: (title: String, fact: String, advice: String)? {
+        if hasLostMirror {
+            let advice = "Run swiftwater mirror --from-etcd, and check its output. After a switch-over to etcd, stop the store."
+            return ("Mirror stopped", "no mirror keeps the store up to date with etcd", advice)
+        }
         guard !slowMembers.isEmpty else { return nil }
         let facts = slowMembers.map { "\($0.name) \($0.slowness.text)" }.listed
         let quick = voters.count { voter in !slowMembers.contains { $0.name == voter } }

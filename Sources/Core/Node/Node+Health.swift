@@ -31,6 +31,7 @@ extension Node {
         check.hasUsers = replica.isAuthOn
         check.isStoreFull = replica.space.isFull
         check.isMirror = replica.isMirror
+        check.hasLostMirror = replica.hasLostMirror(at: now)
         check.hasLossyLink = !lossyLinks.isEmpty
         check.slowMembers = replica.slowMembers.compactMap { id, slowness in view.configuration[id].map { ($0.name, slowness) } }
         check.archiveSettings[identity.name] = advertisement.archive

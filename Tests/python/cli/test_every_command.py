@@ -28,6 +28,8 @@ class Scene:
 
     def __init__(self, cluster, etcd, situation):
         self.cluster, self.etcd, self.situation, self.root = cluster, etcd, situation, {}
+        etcd.ctl("user", "add", "root:pw")
+        etcd.ctl("auth", "enable")
         for _ in range(4):
             cluster.newcomer().flags.append("--learner")
         cluster.start().cli(input=BEFORE.replace("; ", "\n"))

@@ -91,7 +91,7 @@ extension RevertArguments: Tool {
             }
             if dryRun || plan.changes.isEmpty { return report.preview(isComplete: dryRun).failing(with: report.shortfall) }
             if !isJSON { _ = writeAll(report.preview(isComplete: false).output) }
-            guard yes || isConfirmed(plan.changes.count) else {
+            guard yes || LossGuard.isConfirmed("Revert \(countedKeys(plan.changes.count))?") else {
                 throw Failure("nothing was changed", hint: isatty(STDIN_FILENO) == 1 ? nil : "to revert without being asked, pass --yes")
             }
             let writer = RevertWriter(client, detaches: withoutLeases, rules)
@@ -104,13 +104,6 @@ extension RevertArguments: Tool {
         } catch {
             return error.printed
         }
-    }
-
-    private func isConfirmed(_ count: Int) -> Bool {
-        writeErrors("Revert \(countedKeys(count))? [y/N] ")
-        let line = try? TextReader.standardInput.nextLine()
-        if line == nil || isatty(STDIN_FILENO) != 1 { writeErrors("\n") }
-        return ["y", "yes"].contains(String(decoding: line ?? [], as: UTF8.self).lowercased().filter { !$0.isWhitespace })
     }
 
     /// With the revision, since `10m ago` would be another time by then.
