@@ -70,7 +70,7 @@ extension Store {
                 return call.fail(refusal)
             }
             let first = Listing.Slice(revision: scan.revision == 0 ? keyspace.revision : scan.revision, age: age)
-            Listing(call, .version(keyspace.narrowed(to: scan), scan), of: version, content, first: first, each: each).begin()
+            Listing(call, .version(keyspace, scan), of: version, content, first: first, each: each).begin()
         }
     }
 

@@ -141,17 +141,11 @@ struct Metrics {
 
     private func calls(openEnded: Bool) -> [(MetricsPage.Labels, Durations)] {
         let requests = measured.methods.mapValues(\.durations).merging(measured.routes) { call, _ in call }
-        let methods = requests.filter { Self.openEnded.contains(where: $0.key.hasSuffix) == openEnded }
+        let methods = requests.filter { CallDurations.isOpenEnded($0.key) == openEnded }
         return methods.sorted { $0.key < $1.key }.flatMap { method, calls in
             calls.seen.map { (["method": method, "code": $0.code.name], $0.durations) }
         }
     }
-
-    /// The endings of methods and routes whose duration says nothing of the member's speed: they would spoil every percentile.
-    private static let openEnded = [
-        "/Watch", "KeepAlive", "/Lock", "/Campaign", "/Observe", "/Backup", "/Snapshot", "/RequestLog", "/AddServer",
-        "/ServerReflectionInfo", "/lock", "/campaign", "/observe", "/add-server",
-    ]
 
     private mutating func addArchive() {
         guard let archive = report.status.archive else { return }

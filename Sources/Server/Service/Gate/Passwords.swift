@@ -45,7 +45,7 @@ final class Passwords {
 
     /// `completion` gets nil when too many are being hashed.
     func hash(_ password: Bytes, replacing old: Bytes, in flow: Flow, _ completion: @escaping (Result<Bytes, TLSFailure>?) -> Void) {
-        workers.take(.password, for: flow) { [scheme] in
+        workers.take(.password, for: flow, scratchBytes: Password.scratchBytes(for: password, scheme)) { [scheme] in
             guard case .success(let slot) = $0 else { return completion(nil) }
             slot.run({ Result { () throws(TLSFailure) in try Self.hash(password, replacing: old, scheme) } }, then: completion)
         }
@@ -75,7 +75,7 @@ final class Passwords {
             guesses[guesser, default: RateLimiter()].use(1, of: 1, at: loop.now)
             guard waiting.count < Self.mostChecks, checks[host, default: 0] < Self.mostChecksOfHost else { return completion(.tooMany) }
             checks[host, default: 0] += 1
-            workers.take(.password, for: flow) { [self, scheme] in
+            workers.take(.password, for: flow, scratchBytes: Password.scratchBytes(for: password, known: hash, scheme)) { [self, scheme] in
                 guard case .success(let slot) = $0 else { return finish(attempt, of: host, .tooMany) }
                 slot.run({ Self.verdict(on: password, hash, scheme) }, then: { self.finish(attempt, of: host, $0) })
             }
