@@ -15,6 +15,16 @@ ETCD_ADVERTISE_CLIENT_URLS: {{ $tls.scheme }}://{{ $host }}:2379
 ETCD_LISTEN_PEER_URLS: {{ include "swiftwater.peerScheme" . }}://0.0.0.0:2380
 ETCD_INITIAL_ADVERTISE_PEER_URLS: {{ include "swiftwater.peerScheme" . }}://{{ $host }}:2380
 ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:2381
+{{- /* The native API and the dashboard check the host, so they need each name by which a Service or a pod resolves. */}}
+{{- $service := include "swiftwater.fullname" . }}
+{{- $namespace := print "." .Release.Namespace }}
+{{- $names := list }}
+{{- range $name := list $service (print $service "-headless") (print "$(MY_POD_NAME)." $service "-headless") }}
+{{- range list "" $namespace (print $namespace ".svc") (print $namespace ".svc." $.Values.clusterDomain) }}
+{{- $names = append $names (print $name .) }}
+{{- end }}
+{{- end }}
+SWIFTWATER_HTTP_NAMES: {{ join "," $names | quote }}
 ETCD_LOG_LEVEL: {{ .Values.logLevel }}
 {{- with .Values.autoCompactionMode }}
 ETCD_AUTO_COMPACTION_MODE: {{ . }}
