@@ -32,7 +32,9 @@ struct LockOrder: Equatable, Sendable {
         guard let text = try arguments.text("--wait") else { return }
         guard value != nil else { throw UsageError("elect: --wait is for a candidate, which needs a VALUE") }
         wait = ["0", "0s", "0ms"].contains(text) ? .zero : Durations.parse(text, hours: 365 * 24)
-        guard wait != nil else { throw UsageError("--wait takes 0 or a duration such as 30s, not '\(text)'") }
+        guard wait != nil else {
+            throw UsageError("--wait takes 0 or a duration such as 30s, not '\(text)'", hint: Durations.hint(for: text))
+        }
     }
 
     func explanation(of loss: LockLoss) -> String {

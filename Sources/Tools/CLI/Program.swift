@@ -214,13 +214,26 @@ package struct Program: Sendable {
             let text = error.map { "the watch is not connected, and keeps trying: \($0)" } ?? "the watch is connected"
             writeErrors((connection.output == .json ? JSONText.of([(error == nil ? "message" : "error", text)]).text : text) + "\n")
         }
-        return Client(endpoints: try cluster(connection, options) + (others ?? []), options: options)
+        let endpoints = try namedEndpoints(connection) ?? Self.defaultCluster(&options)
+        return Client(endpoints: endpoints + (others ?? []), options: options)
     }
 
-    /// The endpoints that the user named, or else all members of the default cluster.
+    /// The endpoints that the user named, or else the members of the default cluster that show its ID.
     package func cluster(_ connection: Grammar.Connection, _ options: ClientOptions) throws(UsageError) -> [Endpoint] {
-        let named = connection.endpoints == nil ? try environmentEndpoints()?.endpoints : connection.endpoints
-        return named ?? Self.defaultCluster(options)
+        if let named = try namedEndpoints(connection) { return named }
+        var options = options
+        let members = Self.defaultCluster(&options)
+        let client = Client(endpoints: members, options: options)
+        return blocking {
+            var confirmed: [Endpoint] = []
+            for member in members where (try? await client.maySendToken(to: member)) != nil { confirmed.append(member) }
+            await client.close()
+            return confirmed
+        }
+    }
+
+    private func namedEndpoints(_ connection: Grammar.Connection) throws(UsageError) -> [Endpoint]? {
+        connection.endpoints == nil ? try environmentEndpoints()?.endpoints : connection.endpoints
     }
 
     /// The endpoints that the user named, or else one member of the default cluster that answers.
@@ -237,16 +250,15 @@ package struct Program: Sendable {
     }
 
     /// The members of the default endpoint's cluster. If that member is down, they are looked for on the ports that `up` assigns.
-    private static func defaultCluster(_ options: ClientOptions) -> [Endpoint] {
+    private static func defaultCluster(_ options: inout ClientOptions) -> [Endpoint] {
         var brief = ClientOptions(timeout: min(options.timeout, .milliseconds(500)))
         brief.credentials = options.credentials
         let candidates = (0..<UInt16(UpPlan.maxNodes)).map { Endpoint(host: defaultEndpoint.host, port: defaultEndpoint.port + $0) }
         let client = Client(endpoints: candidates, options: brief)
-        return blocking {
-            let members = await client.cluster(of: defaultEndpoint)
-            await client.close()
-            return members
-        }
+        defer { blocking { await client.close() } }
+        let found = blocking { await client.discover(from: defaultEndpoint) }
+        options.learned = found.learned
+        return found.endpoints
     }
 
     private func authorities(_ connection: Grammar.Connection) throws(UsageError) -> String? {

@@ -47,7 +47,7 @@ package struct Runner: Sendable {
                 return ResultPrinter(style).printed(result, of: operation, revision: revision)
             case .operation(.deleteRange(let keys, _)):
                 // The API deletes ranges only in transactions.
-                let answer = try await client.transact(if: [], then: [.deleteRange(keys)])
+                let answer = try await client.transact(Transaction([.deleteRange(keys)]))
                 return ResultPrinter(style).printed(answer.results[0], of: .deleteRange(keys), revision: answer.revision)
             case .operation(let operation):
                 let (result, revision) = try await client.perform(operation)

@@ -67,7 +67,7 @@ def test_mixed_keys_survive_a_round_trip(cluster, tmp_path):
     assert json.loads(run(cluster, "export", "--file", file, "--output", "json").stderr)["keys"] == KEYS + 2
     for line, expected in zip(file.read_bytes().splitlines(), mixed(), strict=True):
         assert json.loads(line) == expected
-    cluster.cli("--timeout", "60s", "del", "--prefix", "")
+    cluster.cli("--timeout", "60s", "del", "--all")
     assert exported(cluster) == []
     assert cluster.cli("import", "--file", file) == f"imported {KEYS + 2:,} keys\n"
     assert run(cluster, "export").stdout == file.read_bytes()
@@ -86,7 +86,7 @@ def test_every_format_and_encoding_gives_the_same_keys(cluster):
     for content in [*files, lines(kvs), lines([{"key": "a/é😀", "value": "test"}, *expected[1:]])]:
         load(cluster, content)
         assert exported(cluster) == expected, content
-        cluster.cli("del", "--prefix", "")
+        cluster.cli("del", "--all")
 
 
 def test_bad_input_is_named_by_line_and_nothing_is_written(cluster):

@@ -122,13 +122,13 @@ def test_restores_fill_an_empty_volume_and_give_short_new_revisions(rig):
             last = store.ask("Put", key=b"other").header.revision
 
 
-def test_a_killed_etcd_is_restored_with_a_warning(rig):
+def test_a_copy_of_etcds_database_is_restored_with_a_warning(rig):
     etcd = Etcd(rig).start()
     etcd.ask("Put", key=b"k")
     equal(Server(rig).make("restore", etcd.save())["warnings"], [])
     etcd.kill()
-    for source in etcd.data, etcd.data / "member/snap/db":
-        true("acknowledged writes" in Server(rig).make("restore", source)["warnings"][0], source)
+    copy = (etcd.data / "member/snap/db").rename(rig.directory / "copy.db")
+    true("acknowledged writes" in Server(rig).make("restore", copy)["warnings"][0], "the warning is missing")
 
 
 def test_the_marker_of_a_bumped_revision_is_no_damage(rig):

@@ -127,7 +127,10 @@ extension Program {
         case .success(let token): connection.token = token
         case .failure(let error) where error.isOutage && onOutage != nil: onOutage?(error)
         case .failure(let error):
-            return Runner(client: client, style: connection.output == .json ? .json : .plain, write: writeAll).printed(error)
+            var printed = Runner(client: client, style: connection.output == .json ? .json : .plain, write: writeAll).printed(error)
+            let warning = strayWhiteSpace(in: Bytes(utf8: password), from: "the password")
+            if let warning, connection.output != .json { printed.errors += warning + "\n" }
+            return printed
         }
         return nil
     }
@@ -163,6 +166,6 @@ package func readPassword(of name: String, isNew: Bool = false) throws(UsageErro
         throw UsageError("no password was given", hint: isNew ? "for a certificate-only user, pass --no-password" : nil)
     }
     guard !isNew || !isTerminal || ask("Repeat password: ") == password else { throw UsageError("passwords do not match") }
-    if !isTerminal, let warning = strayWhiteSpace(in: Bytes(password), from: "the password") { writeErrors("warning: \(warning)\n") }
+    if let warning = strayWhiteSpace(in: Bytes(password), from: "the password") { writeErrors("warning: \(warning)\n") }
     return try Grammar.utf8(Bytes(password), "the password")
 }
