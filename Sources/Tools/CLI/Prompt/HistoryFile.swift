@@ -26,33 +26,23 @@ struct HistoryFile: Sendable {
         guard descriptor >= 0 else { return [] }
         defer { close(descriptor) }
         let lines = (readAll(descriptor, limit: .max) ?? []).split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
-        if lines.count > 2 * Self.limit { rewrite(Array(lines.suffix(Self.limit))) }
-        return Array(lines.suffix(Self.limit))
+        let kept = Array(lines.suffix(Self.limit))
+        if lines.count > 2 * Self.limit { try? writeSmallFile(path, kept.map { $0 + "\n" }.joined(), mode: 0o600) }
+        return kept
     }
 
     /// Adds a line, unless it is blank, begins with a blank (as in many shells: not to be kept), or has a password.
     func append(_ line: String) {
         let words = line.split(whereSeparator: \.isWhitespace).map { Bytes($0.utf8) }
         guard Self.isWorthKeeping(line), PasswordArguments.find(in: words).isEmpty else { return }
-        write([line], to: path, flags: O_APPEND)
+        let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { return }
+        defer { close(descriptor) }
+        _ = write(Array((line + "\n").utf8), to: descriptor)
     }
 
     static func isWorthKeeping(_ line: String) -> Bool {
         guard let first = line.first else { return false }
         return !first.isWhitespace && !line.contains("\n")
-    }
-
-    private func rewrite(_ lines: [String]) {
-        let draft = path + ".new"
-        if write(lines, to: draft, flags: O_TRUNC) { rename(draft, path) }
-    }
-
-    @discardableResult
-    private func write(_ lines: [String], to path: String, flags: Int32) -> Bool {
-        let descriptor = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | flags, 0o600)
-        guard descriptor >= 0 else { return false }
-        defer { close(descriptor) }
-        let text = Array((lines.joined(separator: "\n") + "\n").utf8)
-        return text.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) == $0.count }
     }
 }
