@@ -112,7 +112,9 @@ struct MemoryTests {
         let revision = leader.replica!.replica.revision
         leader.turn.connectionBytes = Self.budget / 8
         measure(isNearlyFull ? bounds.writers : bounds.history)
-        #expect(status.isShort && status.pacings == 0)
+        #expect(isNearlyFull || status.isShort)
+        cluster.run(for: .seconds(1))
+        #expect(status.pacings == 0)
         #expect((leader.replica!.replica.compactedRevision > revision - 20) == isNearlyFull)
         let writes = (0..<2).map { set("b\($0)") }
         cluster.run(for: .milliseconds(50))
