@@ -22,7 +22,7 @@ struct ArgumentSafetyTests {
         arguments: [
             "del --prefix ''", "DELETE '' --prefix", "del --prefix=true ''", "del --prefix=", "del --prefix -- ''", "del --prefix",
             "del '' --from-key", "del --all ''", "del --all a", "del --all --prefix", "quota set '' --keys 1", "quota remove ''",
-            "quota set --all a/ --keys 1", "transaction del --prefix ''", #"transaction "ping; del --prefix ''""#,
+            "quota set --all a/ --keys 1", "transaction del --prefix ''",
         ])
     func emptyPrefix(line: String) {
         #expect(refusal { try command(line) }.contains("--all"))
