@@ -50,8 +50,9 @@ package struct CommandGuard: Sendable {
             writeErrors("\(error)\n")
             exit(error.code.rawValue)
         }
-        // The command stays in the caller's process group. A SIGKILL to that group must not reach the guard.
-        setpgid(0, 0)
+        // The command stays in the caller's process group. A SIGKILL to that group must not reach the guard. With only a group of its
+        // own, the guard would make the command's exit orphan the caller's group, which then gets SIGHUP if any process in it is stopped.
+        setsid()
         send(command, to: socket)
         DispatchQueue(label: name).async {
             _ = receive(from: socket)

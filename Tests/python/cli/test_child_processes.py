@@ -132,7 +132,9 @@ def test_orphans_are_reaped_and_the_callers_own_children_are_spared(rig, lock):
 
 
 def kill_by_name(holder):
-    subprocess.run(["pkill", "-KILL", "--session", str(holder.pid), "swiftwater"], check=True)
+    holder.pause()
+    subprocess.run(["pkill", "-KILL", "--parent", str(holder.pid), "swiftwater"], check=False)
+    holder.child.kill()
 
 
 DEATHS = {
@@ -164,7 +166,7 @@ def test_a_holder_that_is_killed_during_a_slow_shutdown_takes_it_along(rig, lock
 
 def test_the_holder_stops_the_command_if_the_guard_is_killed(rig, lock):
     holder = lock("sh worker child; true", "child")
-    subprocess.run(["pkill", "-KILL", "--session", str(holder.pid), "--exact", "lock-guard"], check=True)
+    subprocess.run(["pkill", "-KILL", "--parent", str(holder.pid), "--exact", "lock-guard"], check=True)
     assert finish_cleanup(rig, holder, ["child"]) == 128 + signal.SIGKILL
 
 
@@ -181,8 +183,16 @@ def test_a_loss_is_reported_at_once_and_ends_a_command_that_does_not_stop(shared
     assert has_ended(rig, "child") and not (rig.directory / "child.cleaned").exists()
 
 
+def test_the_commands_exit_does_not_hang_up_a_group_with_a_stopped_process(shared, rig):
+    script = 'sleep 100 & kill -STOP $!; "$@" lock job -- sleep 0.2; cut -d" " -f3 /proc/$!/stat; kill -KILL $!'
+    caller = rig.spawn("caller", "sh", "-c", script, "sh", shared.binaries / "swiftwater", "--endpoints", shared[0].endpoint,
+                       start_new_session=True)
+    assert (caller.wait_for_exit(), caller.log()) == (0, "T\n")
+
+
 def test_a_command_that_does_not_exist_is_named(shared, rig):
-    holder = rig.spawn("lock", shared.binaries / "swiftwater", "--endpoints", shared[0].endpoint, "lock", "missing", "--", "no-such-program")
+    holder = rig.spawn("lock", shared.binaries / "swiftwater", "--endpoints", shared[0].endpoint,
+                       "lock", "missing", "--", "no-such-program")
     assert holder.wait_for_exit() == 2 and "cannot start no-such-program: No such file" in holder.log()
     assert "missing" not in shared.cli("keys")
 
