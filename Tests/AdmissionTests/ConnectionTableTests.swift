@@ -79,10 +79,21 @@ final class ConnectionTableTests {
         table.ledger.resize(memory: 8 * table.ledger.bytesPerConnection)
         let seats = [connect("watcher"), connect("peer"), connect("listener", .listening), connect("idle"), connect("busy", .busy)]
         #expect(table.ledger.take(.watchers, for: seats[0].flow) && seats[1].claim(asPeer: 7))
-        table.fit(into: MemoryUse(budget: 8 << 30, measured: 8 << 30, reclaimable: 4 << 30))
+        table.fit(into: MemoryUse(budget: 8 << 30, measured: 8 << 30, reclaimable: 4 << 30), at: now)
         #expect(evicted == [], "history gives way first")
-        table.fit(into: MemoryUse(budget: 8 << 30, measured: 8 << 30))
+        table.fit(into: MemoryUse(budget: 8 << 30, measured: 8 << 30), at: now + .seconds(10))
         #expect(evicted == ["idle", "listener", "watcher"])
+    }
+
+    @Test("spares a new connection, which may be a probe, when the store grows")
+    func probe() {
+        table.ledger.resize(memory: 8 * table.ledger.bytesPerConnection)
+        #expect(table.ledger.take(.watchers, for: connect("watcher").flow))
+        connect("idle")
+        now = now + .seconds(10)
+        connect("probe")
+        table.fit(into: MemoryUse(budget: 8 << 30, measured: 8 << 30), at: now)
+        #expect(evicted == ["idle", "watcher"])
     }
 
     @Test("gives each peer a few seats, and frees a seat that is left")

@@ -106,12 +106,12 @@ public final class ConnectionTable {
     private var leavingCount: Int { seats.count - spares.count - ledger.used(.connections) }
 
     /// Sets the limits from a measurement. Closes connections beyond the guaranteed number if the store has grown into their memory.
-    public func fit(into memory: MemoryUse) {
+    public func fit(into memory: MemoryUse, at now: Instant) {
         let excess = memory.excess(beside: ledger) / ledger.bytesPerConnection - leavingCount
         let count = min(excess, ledger.used(.connections) - ledger.guaranteedConnections)
         ledger.fit(into: memory)
         guard count > 0 else { return }
-        for seat in EvictionOrder.forMemory(seats).prefix(count) where seat.state == .regular {
+        for seat in EvictionOrder.forMemory(seats, at: now).prefix(count) where seat.state == .regular {
             ledger.countRefusal(.connections)
             evict(seat, because: "this member is short of memory: use another member, or raise --memory")
         }

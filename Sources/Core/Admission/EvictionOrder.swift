@@ -2,6 +2,8 @@ import Base
 
 /// Which connections give way, first to last.
 enum EvictionOrder {
+    private static let recently = Interval.seconds(5)
+
     /// Peers, watchers, lock waiters and requests in progress never give way to a new connection.
     static func givesWay(_ seat: Seat) -> Bool {
         seat.state == .regular && seat.peer == nil && seat.occupant?.activity != .busy && !seat.table.ledger.isPinned(seat.flow)
@@ -15,11 +17,13 @@ enum EvictionOrder {
     }
 
     /// When the store needs the memory of connections: idle ones, then listening ones, then watchers and lock waiters. Within each
-    /// kind the newest go first. Peers and requests in progress stay.
-    static func forMemory(_ seats: [Seat]) -> [Seat] {
+    /// kind the newest go first. Connections that were just heard go last, since a probe or a request may be on its way. Peers and
+    /// requests in progress stay.
+    static func forMemory(_ seats: [Seat], at now: Instant) -> [Seat] {
         seats.compactMap { seat -> (key: (Int, UInt64), seat: Seat)? in
             let isPinned = seat.state == .regular && seat.peer == nil && seat.table.ledger.isPinned(seat.flow)
             guard isPinned || givesWay(seat) else { return nil }
+            if !isPinned, now < seat.heardAt + recently { return ((3, seat.heardAt.nanoseconds), seat) }
             let rank = isPinned ? 2 : seat.occupant?.activity == .listening ? 1 : 0
             return ((rank, .max - seat.flow.connection), seat)
         }.sorted { $0.key < $1.key }.map(\.seat)

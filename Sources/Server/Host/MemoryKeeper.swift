@@ -59,7 +59,7 @@ final class MemoryKeeper {
         // The replica's last measurement saves a system call, and is good enough while connections are few.
         let isCrowded = ledger.used(.connections) > ledger.limit(.connections) / 4
         let last = use(of: store.engine.node.replica.memoryStatus.bytesInUse)
-        connections.fit(into: isCrowded ? measure(releasingIf: ledger.isShortOfConnections) : last)
+        connections.fit(into: isCrowded ? measure(releasingIf: ledger.isShortOfConnections) : last, at: now)
         guard ledger.isLimitedByMemory, ledger.used(.connections) >= ledger.limit(.pinnedConnections) else { return }
         wantsTurn = true
         guard now >= nextWarning else { return }
