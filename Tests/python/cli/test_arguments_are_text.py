@@ -27,7 +27,6 @@ def test_an_empty_prefix_is_refused_with_the_name_of_the_flag(rig, line):
     assert "--all" in refusal(rig, line)
 
 
-@pytest.mark.main_path
 def test_all_selects_every_key(shared):
     shared.cli("del", "--all")
     revision = shared.json("transaction", "set a 1; set z 2")["revision"]

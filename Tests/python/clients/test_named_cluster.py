@@ -46,13 +46,17 @@ class Site:
         self.ca = ["--ca", self.certificates.file("ca.crt")] if tls else []
         self.user = ROOT if users else []
 
-    def start(self, name, *flags, endpoint=None):
+    def start(self, name, *flags, endpoint=None, admitted_by=None):
         member = Daemon(self.rig, name, [*self.flags, *flags], endpoint)
         if self.certificates:
             self.certificates.member(name)
             member.flags += self.certificates.flags(name)
             member.credentials = self.certificates.credentials(name)
-        return member.start().wait_until_ready()
+        member.start()
+        if admitted_by:
+            eventually(lambda: "add-server" in member.log(), f"{name} waits for an administrator")
+            self.cli(admitted_by, *self.user, "--timeout", "50s", "add-server", name, member.endpoint)
+        return member.wait_until_ready()
 
     def words(self, member):
         return ["--endpoints", member.endpoint, *self.ca]
@@ -117,7 +121,7 @@ def test_a_script_follows_its_named_member_into_a_new_cluster(rig):
 def test_a_user_without_a_certificate_reaches_the_members_that_it_learns(rig):
     site = Site(rig, users=True, tls=True)
     first = site.start("n1")
-    site.start("n2", "--join", first.endpoint)
+    site.start("n2", "--join", first.endpoint, admitted_by=first)
     site.login(first)
     assert site.cli(first, "--timeout", "50s", "health", "--cluster").count("is healthy") == 2
 
