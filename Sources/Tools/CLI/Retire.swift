@@ -14,6 +14,9 @@ struct RetireArguments: Tool {
             For automation that runs before every deployment. It removes the named members one at a time, each only if a majority of the \
             rest is reachable. It fails if one of them runs or stays listed, or if an endpoint accepts connections and does not \
             answer. It succeeds if no endpoint has a member list within --timeout, so that a stopped cluster can still be repaired.
+
+            SWIFTWATER_LISTED_MEMBERS may list the members as deployed so far, as NAME=URL,…. If all of them are stopped, and the \
+            remaining ones would have no quorum, the command fails.
             """)
 
     @Argument(help: ArgumentHelp("A member, and its address for clients.", valueName: "name=host:port")) var members: [String]
@@ -36,6 +39,12 @@ struct RetireArguments: Tool {
         let addresses = leaving.map { Endpoint(host: $0.address.host, port: $0.address.port) }
         let listening = Self.listening(among: addresses)
         let running = zip(leaving, addresses).filter { listening.contains($1) }.map(\.0.name)
+        if running.isEmpty, !onlyWithLeader, Self.takesQuorum(leaving, in: program),
+            Self.listening(among: try program.endpoints(connection)).isEmpty
+        {
+            let problem = "the cluster is stopped, and the remaining members would have no quorum without the others"
+            return Failure(problem, hint: "start all members, and retire them while they run", code: .noAnswer).printed
+        }
         // Stopped members first, because they count against the quorum.
         let names = leaving.map(\.name).filter { !running.contains($0) } + running.reversed()
         // A sign-in needs a quorum, so only the endpoints' own lists tell whether a failure below leaves stopped members listed.
@@ -74,6 +83,13 @@ struct RetireArguments: Tool {
                 return Runner(client: client, style: isJSON ? .json : .plain, write: writeAll).printed(error)
             }
         }
+    }
+
+    /// Whether the listed members would lose their quorum if these stayed stopped.
+    private static func takesQuorum(_ leaving: [NamedAddress], in program: Program) -> Bool {
+        let listed = (program.environment("SWIFTWATER_LISTED_MEMBERS") ?? "").split(separator: ",").map { $0.prefix { $0 != "=" } }
+        let remaining = listed.count { name in !leaving.contains { $0.name == name } }
+        return remaining < listed.count && remaining <= listed.count / 2
     }
 
     /// The member that answers first may lag.

@@ -1,6 +1,7 @@
 """`retire` succeeds without a quorum only if it leaves nobody listed, or the cluster is stopped."""
 
 import pytest
+from rig import free_address
 
 pytestmark = pytest.mark.suite(seconds=15)
 
@@ -30,3 +31,14 @@ def test_the_exit_status_without_a_quorum(cluster, has_users):
     staying.kill()
     assert retire(leaving.name)
     assert not retire(leaving.name, "--require-list")
+
+
+@pytest.mark.parametrize("listed, staying, flags, status", [
+    (2, 1, [], 3), (3, 1, [], 3), (5, 2, [], 3), (3, 2, [], 0), (3, 3, [], 0), (1, 1, [], 0), (0, 1, [], 0),
+    (3, 1, ["--only-with-leader"], 0)])
+def test_a_stopped_cluster_does_not_shrink_below_its_quorum(rig, listed, staying, flags, status):
+    stopped = free_address()
+    members = ",".join(f"n{number}=https://n{number}:2380" for number in range(listed))
+    done = rig.swiftwater("--endpoints", stopped, "--timeout=100ms", "retire", *flags, *(f"n{n}={stopped}" for n in range(staying, 7)),
+                          env={"SWIFTWATER_LISTED_MEMBERS": members}, status=status)
+    assert ("start all members" in done.stderr) == bool(status)

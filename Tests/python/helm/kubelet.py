@@ -72,7 +72,7 @@ class Pod:
                 case {"fieldRef": {"fieldPath": "metadata.namespace"}}:
                     value = self.metadata["namespace"]
                 case {"configMapKeyRef": source}:
-                    value = self.get("configmaps", source["name"])["data"][source["key"]]
+                    value = self.get("configmaps", source["name"], source.get("optional")).get("data", {source["key"]: ""})[source["key"]]
                 case {"secretKeyRef": source}:
                     value = self.secret(source["name"], source.get("optional")).get(source["key"], b"").decode()
                 case other:

@@ -85,6 +85,10 @@ containers:
     args: {{ toJson .args }}
     env:
       {{- include "swiftwater.commandEnvironment" . | nindent 6 }}
+      {{- /* Before an upgrade or a rollback, this is still the old list. */}}
+      - name: SWIFTWATER_LISTED_MEMBERS
+        valueFrom:
+          configMapKeyRef: {name: {{ print (include "swiftwater.fullname" .top) "-members" | quote }}, key: members, optional: true}
     resources:
       requests: {cpu: 10m, memory: 32Mi}
       limits: {cpu: 500m, memory: 128Mi}
