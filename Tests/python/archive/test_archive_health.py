@@ -2,13 +2,14 @@
 
 import collections
 import shutil
+import threading
 import urllib.request
 
 import pytest
 
 from archive_rig import FAST, Keys, Restored, now
 from expect import eventually
-from rig import free_address
+from rig import PATIENCE, free_address
 
 pytestmark = pytest.mark.suite(seconds=40, io_threads=2)
 
@@ -66,8 +67,9 @@ def test_a_member_that_stops_after_an_outage_uploads_its_backlog_or_warns(archiv
 
 @pytest.mark.parametrize("may_get", [True, False])
 def test_a_copy_of_a_member_and_the_original_each_keep_a_timeline(archiving, may_get):
-    bucket = archiving.bucket()
-    bucket.denies = lambda request: not may_get and request.command == "GET" and request.key
+    bucket, may_answer = archiving.bucket(), threading.Event()
+    may_answer.set()
+    bucket.denies = lambda request: may_answer.wait(PATIENCE) and not may_get and request.command == "GET" and request.key
     cluster, keys = archiving.cluster(*FAST, url=bucket.url)
     cluster[0].pause()
     data = shutil.copytree(cluster[0].data, archiving.directory / "copy")
@@ -76,9 +78,12 @@ def test_a_copy_of_a_member_and_the_original_each_keep_a_timeline(archiving, may
         copy_keys.put(b"k", b"drill")
         copy.wait_for_archive()
         when = now()
+        # A base from before the original's first write would cover `when`, and make the revert below a valid one.
+        may_answer.clear()
         cluster[0].resume()
         for turn in range(3):
             keys.put(b"original/%d" % turn, b"v")
+            may_answer.set()
             copy_keys.put(b"copy/%d" % turn, b"v")
             timelines = [one.wait_for_archive()["timeline"] for one in (cluster, copy)]
         assert [archiving.restore("--timeline", name, url=bucket.reader_url) for name in timelines] == [keys.all(), copy_keys.all()]
