@@ -134,7 +134,7 @@ let package = Package(
         room("Core/Replica", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", deque, heap]),
         room("Core/Node", ["Base", "Consensus", "Health", "Keyspace", "LogFormat", "Admission", "Storage", "Replica"]),
         room("Core/Archive", ["Base", "Consensus", "Keyspace", "Replica"]),
-        room("Core/Start", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Archive"]),
+        room("Core/Start", ["Base", "Consensus", "Health", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Archive"]),
         room(
             "Tools/Simulation",
             [

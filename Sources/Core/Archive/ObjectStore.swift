@@ -16,6 +16,8 @@ public struct ArchiveError: Error, Equatable, Sendable, CustomStringConvertible 
     }
 
     public let kind: Kind
+    /// The recovery choices that would settle it.
+    public var codes: [String] = []
     public let description: String
     /// The description begins with the flag at fault.
     public let namesFlag: Bool

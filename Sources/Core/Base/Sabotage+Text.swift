@@ -25,12 +25,13 @@ extension Sabotage {
         case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .logNotKept, .snapshotOutrun, .sharingNotInSnapshot: 22
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: 23
         case .newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive: 23
-        case .usersAreNoData, .forceKeepsID, .forcesBesideQuorum, .forcesAgain, .copyRuns: 23
+        case .usersAreNoData, .forceKeepsID, .forcesAgain, .copyRuns: 23
         case .setAsideWithoutQuorum, .soleVoterAsksNobody, .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes: 23
         case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: 23
         case .forcedVoterIgnored, .laterWritesIgnored, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored: 23
         case .anyChoiceAccepted, .convertsUnasked, .repairsAtOldAddresses, .futureTimeTrusted: 23
         case .damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds: 23
+        case .missingArchiveTrusted, .strangerFollowed, .forkDatedByClock, .promotionsUnsaid: 23
         case .stallUnnoticed: 25
         case .receivedCopyCounts: 36
         case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays, .upkeepNotWoken, .grownProbeUnanswered: 25
@@ -135,7 +136,6 @@ extension Sabotage {
         case .foundsOverArchive: "empty members found a cluster although the archive holds data"
         case .usersAreNoData: "a lone member with only users counts as empty, and erases them"
         case .forceKeepsID: "a lone member that is forced keeps its cluster ID"
-        case .forcesBesideQuorum: "--force-new-cluster-on acts although a quorum answers"
         case .forcesAgain: "a force flag acts at every start"
         case .copyRuns: "a copy of a directory starts while its member runs elsewhere"
         case .setAsideWithoutQuorum: "a member sets its data aside on one peer's word"
@@ -149,10 +149,14 @@ extension Sabotage {
         case .forcedVoterIgnored: "without --bootstrap auto, an old majority runs beside the member that was forced out of it"
         case .laterWritesIgnored: "a forced member holds a majority that has taken writes since the force"
         case .drillRestored: "a restore takes a drill's timeline, although its ancestor has later writes"
-        case .betterCopyIgnored: "--force-new-cluster-on passes over a member with a better copy"
-        case .archivedCopyIgnored: "--force-new-cluster-on passes over a better copy in the archive"
+        case .betterCopyIgnored: "a rebuild passes over a member with a better copy"
+        case .archivedCopyIgnored: "a rebuild passes over a better copy in the archive"
+        case .missingArchiveTrusted: "a rebuild does not say that an archive which is missing or empty may hold more"
+        case .strangerFollowed: "the last copy of a cluster is told first to follow an unrelated one"
+        case .forkDatedByClock: "a survivor with a slow clock dates its fork before the data that it starts from"
+        case .promotionsUnsaid: "a rebuilt cluster keeps one voter beside its learners, and does not say how to promote them"
         case .anyChoiceAccepted: "a recovery choice that was left in the settings passes over later writes"
-        case .convertsUnasked: "a member with etcd's data forces without asking, and exits if it was removed"
+        case .convertsUnasked: "a member with etcd's data does not ask whether it was removed, and then exits"
         case .repairsAtOldAddresses: "a damaged member looks for moved peers only at their recorded addresses"
         case .futureTimeTrusted: "a time from a clock that was years ahead outlives every successor"
         case .damagedCopyIgnored: "a rebuild passes over a damaged member that can still read more"
@@ -311,13 +315,14 @@ extension Sabotage {
         case .learnerPromotesItself, .promotedBehind: "dissertation 4.2.1"
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: "etcd, issue 3504; dissertation 3.8"
         case .newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive: "dissertation 3.8"
-        case .usersAreNoData, .forceKeepsID, .forcesBesideQuorum, .forcesAgain, .copyRuns: "dissertation 3.8"
+        case .usersAreNoData, .forceKeepsID, .forcesAgain, .copyRuns: "dissertation 3.8"
         case .setAsideWithoutQuorum, .soleVoterAsksNobody, .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes:
             "dissertation 3.8"
         case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: "dissertation 3.8"
         case .forcedVoterIgnored, .laterWritesIgnored, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored: "dissertation 3.8"
         case .anyChoiceAccepted, .convertsUnasked, .repairsAtOldAddresses, .futureTimeTrusted: "dissertation 3.8"
         case .damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds, .stallUnnoticed: "Swiftwater itself"
+        case .missingArchiveTrusted, .strangerFollowed, .forkDatedByClock, .promotionsUnsaid: "Swiftwater itself"
         case .writersWaitForLink: "Swiftwater itself"
         case .receivedCopyCounts, .refusedWriteSkipped: "dissertation 3.8"
         case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays: "etcd, issues 14501 and 15247"

@@ -156,7 +156,6 @@
     // Starting
     case usersAreNoData = "users-are-no-data"
     case forceKeepsID = "force-keeps-id"
-    case forcesBesideQuorum = "forces-beside-quorum"
     case forcesAgain = "forces-again"
     case copyRuns = "copy-runs"
     case setAsideWithoutQuorum = "set-aside-without-quorum"
@@ -170,14 +169,18 @@
     case forcedVoterIgnored = "forced-voter-ignored"
     case laterWritesIgnored = "later-writes-ignored"
     case drillRestored = "drill-restored"
-    case betterCopyIgnored = "better-copy-ignored"
-    case archivedCopyIgnored = "archived-copy-ignored"
     case anyChoiceAccepted = "any-choice-accepted"
     case convertsUnasked = "converts-unasked"
     case repairsAtOldAddresses = "repairs-at-old-addresses"
     case futureTimeTrusted = "future-time-trusted"
 
     // Recovery and verdicts
+    case betterCopyIgnored = "better-copy-ignored"
+    case archivedCopyIgnored = "archived-copy-ignored"
+    case missingArchiveTrusted = "missing-archive-trusted"
+    case strangerFollowed = "stranger-followed"
+    case forkDatedByClock = "fork-dated-by-clock"
+    case promotionsUnsaid = "promotions-unsaid"
     case damagedCopyIgnored = "damaged-copy-ignored"
     case rebuildKeepsRevisions = "rebuild-keeps-revisions"
     case learnerForkIgnored = "learner-fork-ignored"

@@ -24,7 +24,7 @@ extension Start {
             return
         }
         // Forcing loads the snapshot by itself, and two stores may not fit.
-        agenda += [.listen(identity, listening), .recover(loadsStore: force != .always && facts.record?.isForcing != true)]
+        agenda += [.listen(identity, listening), .recover(loadsStore: !mustForce && facts.record?.isForcing != true)]
     }
 
     /// A mistyped path, or another program's directory, must not become a member's.
@@ -84,7 +84,7 @@ extension Start {
 
     /// etcd's operators restore on every member and keep their flags. With `swiftwater restore`, each would become a cluster of its own.
     mutating func refuseSeparateRestores(_ log: LogSummary) -> Bool {
-        guard RestoredCluster.isRestored(log.lastIndex), log.hardState == HardState(term: RestoredCluster.term), settings.force == nil
+        guard RestoredCluster.isRestored(log.lastIndex), log.hardState == HardState(term: RestoredCluster.term), !settings.forcesNewCluster
         else { return false }
         let cluster = log.identity.cluster
         guard settings.followCode?.cluster != cluster else { return false }

@@ -8,14 +8,14 @@ import Node
 extension Start {
     mutating func reviewForceFlag() {
         guard directory.hasSpentForce, sabotage != .forcesAgain else { return }
-        guard let flag = force.take() else { return agenda.append(.markForce(isSpent: false, .done)) }
+        guard exchange(&mustForce, with: false) else { return agenda.append(.markForce(isSpent: false, .done)) }
         report(
             .warning(
-                "ignoring \(flag.rawValue), which the previous start had too. Remove the flag; to force again, delete \(directory.forceMarker)"
+                "ignoring --force-new-cluster, which the previous start had too. Remove the flag; to force again, delete \(directory.forceMarker)"
             ))
     }
 
-    mutating func spendForceFlag() { if force.take() != nil { agenda.append(.markForce(isSpent: true, .done)) } }
+    mutating func spendForceFlag() { if exchange(&mustForce, with: false) { agenda.append(.markForce(isSpent: true, .done)) } }
 
     /// Also finishes a force that a crash has interrupted, whatever the flags say now.
     mutating func beginForcing(_ log: LogSummary) -> Bool {
@@ -24,7 +24,7 @@ extension Start {
             agenda = [.force(begun)]
         } else if log.first == nil {
             spendForceFlag()
-        } else if force == .always {
+        } else if mustForce {
             agenda = [.force(forcing(record(of: cluster), log))]
         }
         return !agenda.isEmpty
@@ -72,32 +72,5 @@ extension Start {
             .identity(
                 "--force-new-cluster needs an intact data directory. Without that flag, this member repairs its data, or offers to rebuild "
                     + "the cluster from what it can read (docs/operate/recovery.md)"))
-    }
-
-    /// True while `--force-new-cluster-on` has yet to settle. Damaged data cannot be forced, so the flag waits for the repair.
-    mutating func weighForce(_ check: ClusterCheck) -> Bool {
-        guard let flag = force?.rawValue else { return false }
-        switch check.forceOutlook {
-        case .needless(let cluster):
-            report(.warning("ignoring \(flag): a quorum of cluster \(cluster) answers. Remove the setting"))
-            show(obstacle: nil)
-            spendForceFlag()
-            return true
-        case _ where check.own.form == .damaged: return false
-        case .wait(let text, let code):
-            let remedies = code.map { check.remedies + [.confirmForce(member: check.own.name, code: $0)] }
-            if let text { show(obstacle: text, remedies ?? []) }
-        case .proceed(let warning):
-            if let warning { report(.warning(warning)) }
-            verdict = .wait
-            show(obstacle: nil)
-            guard check.own.form == .intact, let log else {
-                convertAlone()
-                return true
-            }
-            self.check = nil
-            agenda = [.recover(loadsStore: false), .force(forcing(check.record, log))]
-        }
-        return true
     }
 }

@@ -11,7 +11,7 @@ extension Start {
             invariants.expect(check?.hasPassed == true, otherwise: "it runs without having passed the check")
             invariants.expect(check?.own.form == .intact && !isRepairing, otherwise: "it runs on data that is damaged or etcd's")
             invariants.expect(check?.record.hold == nil, otherwise: "it runs, although its record holds it")
-            invariants.expect(force != .always, otherwise: "it runs without having been forced")
+            invariants.expect(!mustForce, otherwise: "it runs without having been forced")
         case .hold:
             invariants.expect(obstacle != nil, otherwise: "it is held, and does not say why")
             invariants.expect(repair != .running && repair != .stuck, otherwise: "it repairs data that is held")

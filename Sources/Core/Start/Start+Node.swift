@@ -111,17 +111,15 @@ extension Start {
         guard var current = check else { return }
         current.isRepairing = mayRepair
         current.hasRebuildFailed = rebuildFailure != nil
-        orders += current.ask(isForcing: force != nil)
+        orders += current.ask()
         check = current
         if let probe = conversion?.probe(current.roster, now: now) {
             agenda = [probe]
             return
         }
         if weighRebuild(current) { return }
-        let isReplaced = settings.followCode.map(current.isReplaced) ?? false
-        if force == .ifQuorumIsLost, !isReplaced, weighForce(current) { return }
         // A restored copy is what the operator asked for, so it never gives way.
-        let outcome = conversion?.restore != nil ? .run : current.decide(waitsForAnswers: !hasChosenCluster || settings.force != nil)
+        let outcome = conversion?.restore != nil ? .run : current.decide(waitsForAnswers: !hasChosenCluster || settings.forcesNewCluster)
         for note in current.takeNotes() { report(note) }
         let unsaved = agenda.isEmpty ? current.takeUnsaved() : nil
         check = current
@@ -146,7 +144,7 @@ extension Start {
     private mutating func showObstacle(of check: ClusterCheck) {
         let isDecided = check.hasPassed || check.record.hold != nil
         let remedies = isDecided && (isAutomatic || !check.own.wasRetired || isHeld) ? check.remedies : []
-        var cause = check.obstacle(ignoresForce: force == nil)
+        var cause = check.obstacle(ignoresForce: !mustForce)
         if cause == nil, !check.own.isLed, !remedies.isEmpty { cause = check.own.whyNotEnrolled ?? "no leader is known" }
         guard let cause else { return show(obstacle: check.own.whyNotEnrolled, remedies, isLogged: remedies.isEmpty) }
         show(obstacle: rebuildFailure.map { "\(cause); \($0)" } ?? cause, remedies)

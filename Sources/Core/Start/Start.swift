@@ -1,6 +1,7 @@
 import Archive
 @_spi(Sabotage) public import Base
 import Consensus
+public import Health
 import LogFormat
 import Node
 import Storage
@@ -12,11 +13,9 @@ import Storage
 /// converted or served. It goes on beside the running node, because evidence may come late.
 public struct Start: Sendable {
     public internal(set) var verdict = StartVerdict.wait
-    /// Why the member cannot serve, followed by `advice`. The log, `status` and `/readyz` all show this text.
-    public private(set) var obstacle: String?
     /// A member that serves may have some too, for other members.
     public private(set) var remedies: [Remedy] = []
-    public private(set) var advice: Advice?
+    private var shown = Diagnosis()
 
     let settings: StartSettings
     var dice: SplitMix64
@@ -30,8 +29,8 @@ public struct Start: Sendable {
     var directory = DirectoryFacts()
     var place: StartPlace?
     var log: LogSummary?
-    /// The force flag, until it has acted or was found to be spent.
-    var force: StartSettings.Force?
+    /// `--force-new-cluster` has yet to act, and is not spent.
+    var mustForce: Bool
     /// It stays `finished`, so that damage is repaired only once.
     var repair = RepairPhase.unneeded
     var rebuild = RebuildPhase.undecided
@@ -47,7 +46,7 @@ public struct Start: Sendable {
 
     public init(_ settings: StartSettings, seed: UInt64) {
         self.settings = settings
-        force = settings.force
+        mustForce = settings.forcesNewCluster
         dice = SplitMix64(seed: seed)
     }
 
@@ -111,7 +110,7 @@ public struct Start: Sendable {
             verdict = .fail(failure)
             return
         }
-        guard force != .always else { return refuseForcingDamage() }
+        guard !mustForce else { return refuseForcingDamage() }
         repair = .due
         agenda = [.examine(failure, WorkReply { $0.beginCheck(of: $1) })]
     }
@@ -131,11 +130,30 @@ public struct Start: Sendable {
 
     /// Logs what is new, unless the node has done so. `cluster` is needed only while the member has none.
     mutating func show(obstacle cause: String?, _ offered: [Remedy] = [], for cluster: ClusterID = 0, isLogged: Bool = false) {
-        let before = obstacle ?? advice?.description
+        let before = obstacle ?? shown.remedy
         remedies = offered
-        advice = offered.advice(for: check?.cluster ?? cluster, settings)
-        obstacle = cause.map { advice?.appended(to: $0) ?? $0 }
-        if let text = obstacle ?? advice?.description, text != before, !isLogged { report(.warning(text)) }
+        shown.cluster = check?.cluster ?? cluster
+        shown.steps = offered.steps(settings)
+        shown.explanation = cause ?? ""
+        shown.cause = cause == nil ? .none : currentCause
+        if let text = obstacle ?? shown.remedy, text != before, !isLogged { report(.warning(text)) }
+    }
+
+    private var currentCause: Diagnosis.Cause {
+        guard let check else { return .noCluster }
+        if isHeld { return .held }
+        if isAskedToRebuild { return .rebuilding }
+        if check.own.wasRetired { return .removed }
+        return check.misdirections.isEmpty ? .noQuorum : .misdirected
+    }
+
+    /// Why the member cannot serve, and the remedy. The log, `status` and `/readyz` all show this text.
+    public var obstacle: String? { shown.obstacle }
+
+    public var diagnosis: Diagnosis {
+        var diagnosis = shown
+        diagnosis.rivals = check?.rivalMembers ?? []
+        return diagnosis
     }
 
     /// The stored record, if it is that of the member's present cluster.

@@ -18,18 +18,14 @@ public enum BootstrapMode: String, CaseIterable, Sendable {
 
 /// The flags that decide how a member starts.
 public struct StartSettings: Sendable {
-    public enum Force: String, Sendable {
-        case always = "--force-new-cluster"
-        case ifQuorumIsLost = "--force-new-cluster-on"
-    }
-
     public var name: String?
     public var mode = BootstrapMode.all
     /// The list of members, which usually includes this one.
     public var founders: [Founder] = []
     public var join: HostPort?
     public var isLearner = false
-    public var force: Force?
+    /// `--force-new-cluster`.
+    public var forcesNewCluster = false
     public var choice = RecoveryChoice()
     public var hasPeerListener = false
     /// `--convert-etcd-data`. As in etcd, a new member's directory may then hold other files.
@@ -81,10 +77,8 @@ public struct StartLimits: Sendable {
     public var lateStarters = Interval.milliseconds(300)
     /// For this long after the start, a member without a leader repeats failed calls quickly.
     public var urgency = Interval.seconds(10)
-    /// `--force-new-cluster-on` waits this long for the archive and for silent voters, or `unlistedSilence` if the listed ones are too few
-    /// for a quorum.
+    /// A sole voter waits this long for a listed member that is loading data.
     public var silence = Interval.seconds(60)
-    public var unlistedSilence = Interval.seconds(10)
     /// A rebuild waits this long for the archive and for silent voters.
     public var rebuildPatience = Interval.seconds(20)
     /// After this long without a leader, a member is waking again, and says what is missing.

@@ -52,7 +52,9 @@ extension MemberOptions {
         var settings = StartSettings()
         settings.limits.firstAnswers = peerTimeouts.answer
         (settings.name, settings.mode, settings.founders) = (name, membership.start, founders)
-        (settings.join, settings.isLearner, settings.force) = (join, isLearner, recovery.force)
+        settings.join = join
+        settings.isLearner = isLearner
+        settings.forcesNewCluster = recovery.forcesNewCluster
         settings.choice = recovery.choice
         (settings.hasPeerListener, settings.isInPlaceOfEtcd) = (listeners.hasPeerListener, recovery.convertsEtcdData)
         (settings.archive, settings.restoresArchive) = (archive?.url.description, archive?.restores ?? false)

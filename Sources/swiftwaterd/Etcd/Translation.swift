@@ -16,7 +16,7 @@ struct Translation {
     static let nativeOnly = [
         "memory", "max-value-size", "snapshot-after", "scrub-period", "audit-log", "audit-data", "trace-endpoint", "trace-sample",
         "enable-faults", "io-threads", "archive", "archive-retention", "archive-interval", "archive-key-file", "archive-restore",
-        "root-password-file", "reset-root-password", "peer-secret-file", "force-new-cluster-on", "recovery-choice", "http-names",
+        "root-password-file", "reset-root-password", "peer-secret-file", "recovery-choice", "http-names",
     ]
 
     /// Native switches for what etcd always does.

@@ -1,7 +1,6 @@
 import Archive
 import ArgumentParser
 import Server
-import Start
 
 struct RecoveryFlags: ParsableArguments {
     @Flag(help: "Start from the files of a stopped etcd in --data-dir, and keep the data in its 'member' folder.")
@@ -12,12 +11,6 @@ struct RecoveryFlags: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "The same, but only if this is --name, no quorum answers, and no better copy is in reach. For settings that all members share.",
-            valueName: "name"))
-    var forceNewClusterOn: String?
-
-    @Option(
-        help: ArgumentHelp(
             "Rebuild a cluster that has lost its quorum, or follow the rebuilt one. The status command offers the code, which is safe to leave set.",
             valueName: "code"))
     var recoveryChoice: String?
@@ -25,7 +18,6 @@ struct RecoveryFlags: ParsableArguments {
     func apply(to options: inout MemberOptions) {
         options.recovery.convertsEtcdData = convertEtcdData
         options.recovery.choice.code = recoveryChoice
-        if let forceNewClusterOn, forceNewClusterOn == options.name { options.recovery.force = .ifQuorumIsLost }
-        if forceNewCluster { options.recovery.force = .always }
+        options.recovery.forcesNewCluster = forceNewCluster
     }
 }

@@ -87,8 +87,10 @@ extension Archive {
         }
         guard let place = candidates.count == 1 ? 0 : codes.firstIndex(where: request.choice.accepts) else {
             let lines = zip(candidates, codes).map { "\n  \($1): timeline \($0.timeline), through \($0.end)" }
-            throw ArchiveError(
+            var question = ArchiveError(
                 .usage, "\(problem). To restore one of them, \(request.choice.step(setting: "CODE")):" + lines.joined())
+            question.codes = codes
+            throw question
         }
         let chosen = candidates[place]
         return AutomaticRestore(

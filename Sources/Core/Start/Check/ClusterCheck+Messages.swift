@@ -1,6 +1,7 @@
 import Archive
 @_spi(Sabotage) import Base
 import Consensus
+import Health
 import Node
 
 // Why a member does not serve. `Remedy` says what to do about it. No text may contain a phrase of `Logger+Verdicts`, on which installers
@@ -13,8 +14,9 @@ extension ClusterCheck {
     /// `ignoresForce`: the member has a force flag that will not act.
     func obstacle(ignoresForce: Bool) -> String? {
         guard let text = obstacle else { return nil }
-        guard ignoresForce, let flag = settings.force, !own.isLed else { return text }
-        return "\(text). \(flag.rawValue) is being ignored on \(own.name), because it acts only at the first start that has it. To force "
+        guard ignoresForce, settings.forcesNewCluster, !own.isLed else { return text }
+        return
+            "\(text). --force-new-cluster is being ignored on \(own.name), because it acts only at the first start that has it. To force "
             + "again, first restart without it, or delete \(forceMarker) and restart"
     }
 
@@ -92,6 +94,10 @@ extension ClusterCheck {
         stop it before copying its directory. To add a member, start one with an empty data directory and --join. To run the copy as a \
         separate cluster, add --force-new-cluster
         """
+    }
+
+    var rivalMembers: [Diagnosis.Rival] {
+        rivals == nil ? [] : strangers.filter { !isBystander($0) }.map { .init(name: $0.name, cluster: $0.cluster, isHeld: $0.isHeld) }
     }
 
     mutating func noteRivals() {

@@ -140,10 +140,10 @@ struct ClusterCheck: Sendable {
 
     /// Under `--bootstrap auto` the list comes first, because the original of a copied cluster may run at the recorded addresses. Other
     /// lists go stale, and are used only to find a member that the data records or may have lost.
-    private func places(isForcing: Bool) -> [Roster.Place] {
+    private func places() -> [Roster.Place] {
         let recorded = own.recorded.filter { $0.id != own.id }
         let isUnplaced = own.configuration[own.id] == nil || settings.followCode.map(isReplaced) == true
-        let asksAllListed = isAutomatic || isForcing || own.form != .intact || isUnplaced || awaitsFollowers
+        let asksAllListed = isAutomatic || own.form != .intact || isUnplaced || awaitsFollowers
         var listed = settings.founders.filter { founder in
             founder.name != own.name && (asksAllListed || recorded.contains { $0.name == founder.name })
         }
@@ -162,10 +162,10 @@ struct ClusterCheck: Sendable {
         return known + (isKnown ? [] : [(other.endpointAddress, [other])])
     }
 
-    mutating func ask(isForcing: Bool) -> [StartOrder] {
-        roster.expect(places(isForcing: isForcing))
+    mutating func ask() -> [StartOrder] {
+        roster.expect(places())
         let isWaking = !activity.isAwake
-        let asksAll = isForcing || (isAutomatic ? isWaking || !own.isSettled || now < asksAllUntil : !own.isLed)
+        let asksAll = isAutomatic ? isWaking || !own.isSettled || now < asksAllUntil : !own.isLed
         let calls = roster.calls(now: now) { [own, isAutomatic] contact in
             if asksAll || contact.role != .expected { return true }
             guard !isAutomatic else { return !own.reached.contains(contact.name) }

@@ -36,12 +36,6 @@ struct Copies {
 }
 
 extension ClusterCheck {
-    /// For a force, which cannot use damaged data. A member that has answered once still counts, since it may only be restarting.
-    var knownCopies: Copies {
-        let members = copies(of: roster.contacts.compactMap { contact in contact.lastHello.map { PeerAnswer(contact, $0) } })
-        return Copies(all: members.filter { !$0.isDamaged } + (archivedCopy.map { [$0] } ?? []))
-    }
-
     /// For a remedy, which must not depend on a member that has since been lost.
     var reachableCopies: [Copies.Copy] { copies(of: roster.answers + roster.busyAnswers.filter { $0.hello.features.copy != nil }) }
 

@@ -8,8 +8,7 @@ extension Start {
         guard let place else { preconditionFailure("a member listens before it reads etcd's files") }
         let found = Conversion(etcd, at: place, settings)
         conversion = found
-        let isForced = force == .always || force != nil && sabotage == .convertsUnasked
-        if etcd.isAlone ? found.isRestored : isForced { return convertAlone() }
+        if etcd.isAlone ? found.isRestored : mustForce { return convertAlone() }
         if found.isRestored {
             agenda = [.digestEtcd(WorkReply { $0.digested($1) })]
         } else {
@@ -62,7 +61,7 @@ extension Start {
         endCheck()
         // The peers of a restored member learn of the new cluster from it, also while it loads the store.
         if conversion?.restore == nil { conversion = nil }
-        force = nil
-        agenda += [.markForce(isSpent: settings.force != nil, .done), .recover(loadsStore: true)]
+        mustForce = false
+        agenda += [.markForce(isSpent: settings.forcesNewCluster, .done), .recover(loadsStore: true)]
     }
 }

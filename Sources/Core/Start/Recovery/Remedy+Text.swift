@@ -1,16 +1,30 @@
 import Archive
 import Base
 import Consensus
+import Health
 
 // No remedy may contain a phrase of `Logger+Verdicts`, on which installers erase the volume, or advise deleting data.
 extension [Remedy] {
-    func advice(for cluster: ClusterID, _ settings: StartSettings) -> Advice? {
-        let text = indices.compactMap { self[$0].text(after: $0 == 0 ? nil : self[$0 - 1], settings) }.joined(separator: " ")
-        return text.isEmpty ? nil : Advice(for: cluster, text)
+    func steps(_ settings: StartSettings) -> [Diagnosis.Step] {
+        indices.map { self[$0].step(text: self[$0].text(after: $0 == 0 ? nil : self[$0 - 1], settings) ?? "") }
     }
 }
 
 extension Remedy {
+    fileprivate func step(text: String) -> Diagnosis.Step {
+        switch self {
+        case .wait: .init(.wait, text: text)
+        case .start(let names, _): .init(.start, members: names, text: text)
+        case .rebuild(let rebuild): .init(.rebuild, members: [rebuild.member], codes: [rebuild.code], text: text)
+        case .follow(let follow): .init(.follow, members: follow.members, codes: ["\(follow.code)"], replaced: follow.replaced, text: text)
+        case .unset: .init(.unset, text: text)
+        case .restore: .init(.restore, text: text)
+        case .chooseTimeline(let codes): .init(.chooseTimeline, codes: codes, text: text)
+        case .clearEarlierData: .init(.clearEarlierData, text: text)
+        case .promote(let names): .init(.promote, members: names, text: text)
+        }
+    }
+
     fileprivate func text(after previous: Remedy?, _ settings: StartSettings) -> String? {
         switch self {
         case .wait(let pause): return pause.text
@@ -31,8 +45,9 @@ extension Remedy {
             return "Start the members of cluster \(code.cluster), which \(code) names, or list them if they run at other addresses. If "
                 + "that cluster is gone for good, unset \(setting), and restart this member."
         case .restore(let archived): return Self.restoreText(archived, settings)
-        case .confirmForce(let member, let code):
-            return "To force \(member) all the same, \(settings.choice.step(setting: code, on: [member]))."
+        case .promote(let names):
+            let commands = names.map { "'swiftwater set-member \($0) --voter'" }
+            return "The cluster stops if it loses a voter. To change that, run \(commands.listed)."
         // The obstacle says it, because it names the timelines and folders.
         case .chooseTimeline, .clearEarlierData: return nil
         }

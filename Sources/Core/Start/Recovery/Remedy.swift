@@ -15,11 +15,12 @@ public enum Remedy: Sendable, Equatable {
     case unset(FollowCode)
     /// Move the data aside, and restore a backup, or else the archive of this cluster.
     case restore(archived: ClusterID?)
-    /// The questions of `--force-new-cluster-on` and `--archive-restore`.
-    case confirmForce(member: String, code: String)
+    /// The question of `--archive-restore`.
     case chooseTimeline(codes: [String])
     /// Earlier data keeps the member from founding or joining a cluster, and can be moved away.
     case clearEarlierData
+    /// Make these learners voters, so that the recovered cluster can lose a member.
+    case promote([String])
 
     /// Why no code is offered yet.
     public enum Pause: Sendable, Equatable {
@@ -53,6 +54,8 @@ public enum Remedy: Sendable, Equatable {
     /// Members set their data aside, and join another cluster.
     public struct Follow: Sendable, Equatable {
         public let code: FollowCode
+        /// The cluster whose data the code gives up.
+        let replaced: ClusterID
         /// Empty if the offering member does not know which of them still exist.
         public let members: [String]
         /// The members whose names that cluster has given to other data. An administrator must remove those first.
@@ -78,7 +81,7 @@ extension Remedy.Follow {
         let isAutomatic = settings.mode == .auto
         let sorted = followers.sorted { $0.name < $1.name }
         let followers = sorted.indices.filter { $0 == 0 || sorted[$0 - 1].name != sorted[$0].name }.map { sorted[$0] }
-        self.init(code: FollowCode(host.cluster, replacing: replaced, fork: fork), members: followers.map(\.name))
+        self.init(code: FollowCode(host.cluster, replacing: replaced, fork: fork), replaced: replaced, members: followers.map(\.name))
         if !isAutomatic { namesakes = members.filter { host.configuration?.configuration[name: $0] != nil } }
         guard host.features.needsAdministrator else { return }
         let known = host.configuration?.configuration.members.map(\.name) ?? []

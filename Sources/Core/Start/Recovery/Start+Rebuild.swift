@@ -15,8 +15,8 @@ extension Start {
 
     package var isAskedToRebuild: Bool { if case .cancelled = rebuild { false } else { check?.isAskedToRebuild == true } }
 
-    /// A force or a rebuild waits for silent members or the archive, and goes on by itself.
-    package var isWaitingForSilence: Bool { (isAskedToRebuild || force != nil && check != nil) && remedies.isEmpty }
+    /// A rebuild waits for silent members or the archive, and goes on by itself.
+    package var isWaitingForSilence: Bool { isAskedToRebuild && remedies.isEmpty }
 
     /// True while a rebuild code has yet to settle.
     mutating func weighRebuild(_ check: ClusterCheck) -> Bool {
@@ -58,7 +58,7 @@ extension Start {
 
     private mutating func commit(_ plan: RebuildPlan, _ offer: Remedy.Rebuild, _ check: ClusterCheck) {
         let record = rebuiltRecord(plan.identity.cluster, after: plan.base, offer, check)
-        verdict = .startOver(.rebuild(check.own.id, record, spendsForce: settings.force != nil))
+        verdict = .startOver(.rebuild(check.own.id, record, spendsForce: settings.forcesNewCluster))
     }
 
     private mutating func rebuiltRecord(_ cluster: ClusterID, after base: Index, _ offer: Remedy.Rebuild, _ check: ClusterCheck)

@@ -8,7 +8,7 @@ enum EarlierData: Sendable, Equatable {
     case nothing
     case restorable
     /// No cluster may be founded, for this reason.
-    case blocking(String)
+    case blocking(String, codes: [String] = [])
 }
 
 /// How an empty member with `--bootstrap auto` founds a cluster, joins one, or takes its own place again.
@@ -98,8 +98,7 @@ extension ClusterSearch {
 
     /// The codes are those of `Archive.automaticRestore`.
     var remediesForEarlierData: [Remedy] {
-        guard case .blocking(let reason) = earlier, objections.isEmpty else { return [] }
-        let codes = Advice.codes(in: reason)
+        guard case .blocking(_, let codes) = earlier, objections.isEmpty else { return [] }
         return [codes.isEmpty ? .clearEarlierData : .chooseTimeline(codes: codes)]
     }
 
@@ -117,7 +116,7 @@ extension ClusterSearch {
                 """
         }
         guard objections.isEmpty else { return "a new cluster needs every founder, but \(objections.joined(separator: "; "))" }
-        if case .blocking(let reason) = earlier { return "not founding a new cluster: \(reason)" }
+        if case .blocking(let reason, _) = earlier { return "not founding a new cluster: \(reason)" }
         let dissenter = earlier == nil ? nil : peers.first { $0.features.auto != state }
         return dissenter.map { "waiting for \($0.name) to agree to a new cluster: see its log, and give it the same archive settings" }
     }

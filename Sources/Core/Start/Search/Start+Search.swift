@@ -86,7 +86,7 @@ extension Start {
                 .blocking(
                     "every member is empty, but the archive \(url) holds data. To restore it, \(settings.archiveRestoreStep). To start "
                         + "without data, name another archive")
-            case .data(let error?), .unreadable(let error): .blocking("cannot use the archive \(url): \(error)")
+            case .data(let error?), .unreadable(let error): .blocking("cannot use the archive \(url): \(error)", codes: error.codes)
             case .data(nil): .restorable
             }
         search?.inspected(found)

@@ -124,7 +124,7 @@ public final class Cluster {
         }
         status.objections = engine.node.objections.map(Wire.Objection.init)
         (status.obstacle, status.rivals) = (engine.obstacle ?? "", engine.starter.start.rivals ?? "")
-        status.remedy = engine.starter.start.advice?.description ?? ""
+        status.remedy = engine.starter.start.diagnosis.remedy ?? ""
         status.slowMembers = engine.node.replica.slowMembers.map { Wire.SlowMember(name: engine.name(of: $0), slowness: $1) }
         status.wrongClocks = clockOffsets.filter { $0.offsetMs.magnitude > Replica.clockToleranceMs }
         status.lossyLinks = engine.node.lossyLinks.map { Wire.LossyLink(sender: engine.name(of: $0), receiver: engine.name(of: $1)) }

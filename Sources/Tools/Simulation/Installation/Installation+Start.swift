@@ -41,8 +41,6 @@ extension Installation {
             guard let before, machine.volume.record == record.line else { return }
             if kind == .mishandled { return checkForce(of: before, record, on: machine) }
             if isFinished { register.fork(to: record.cluster, through: min(machine.last.appliedIndex, before.lastIndex)) }
-        case .convert(let conversion, _) where conversion.identity.cluster != release.etcdCluster && machine.flagsAtStart.force != nil:
-            report("force", machine, "forces itself out of an etcd cluster whose quorum answers")
         case .restore(_, let request, _) where isFinished:
             guard let chosen = try? release.archive.automaticRestore(for: request),
                 let record = machine.volume.record.flatMap(StartRecord.init(line:))
@@ -52,7 +50,7 @@ extension Installation {
             guard let cluster = machine.loaded?.node.identity.cluster else { return }
             machine.volume.cluster = cluster
             installer.loadedAt[machine.number] = time
-            if machine.flagsAtStart.force == nil { machine.volume.forcedInto = nil }
+            if !machine.flagsAtStart.forces { machine.volume.forcedInto = nil }
         default: break
         }
     }

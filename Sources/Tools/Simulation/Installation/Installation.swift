@@ -115,7 +115,7 @@ final class Installation: Fleet {
         settings.join = flags.join
         settings.isLearner = flags.isLearner
         settings.name = machine.name
-        settings.force = flags.force
+        settings.forcesNewCluster = flags.forces
         settings.choice.code = flags.choice
         if archives(machine) {
             settings.archive = "memory"

@@ -202,7 +202,7 @@ extension Installation {
         steps.append(Step("see the wiped members refused") { [unowned self] in lost.allSatisfy { installer.refused[$0.number] != nil } })
         let force = Step.once("start \(survivor.name) with --force-new-cluster") { [unowned self] in
             for machine in lost { disable(machine) }
-            survivor.flags.force = .always
+            survivor.flags.forces = true
             cutPower(of: survivor)
         }
         let alone = Step("see \(survivor.name) lead alone") { [unowned self] in survivor.isUp && roll.members.count == 1 }
@@ -210,7 +210,7 @@ extension Installation {
         let areDown = oneIn(2)
         let haveQuorum = others.count >= roll.quorum
         if areDown { others.forEach(disable) }
-        steps += [pause(10), force, alone, force, agreement(), .once("drop the flag") { survivor.flags.force = nil }]
+        steps += [pause(10), force, alone, force, agreement(), .once("drop the flag") { survivor.flags.forces = false }]
         if areDown { steps += returning(others) } else if haveQuorum { steps += restarting(others) }
         steps += addition(of: lost.first ?? addMachine())
         installer.steps += steps + [agreement(), .once("finish") { [unowned self] in installer.isFinished = true }]

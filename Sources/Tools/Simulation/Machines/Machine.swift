@@ -60,7 +60,7 @@ final class Machine {
         /// The other members, and a token if it may found a cluster.
         var others: [Founder] = []
         var token: String?
-        var force: StartSettings.Force?
+        var forces = false
         /// It stays in the settings.
         var choice: String?
         var join: HostPort?

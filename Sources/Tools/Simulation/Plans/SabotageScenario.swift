@@ -192,14 +192,19 @@ extension Sabotage {
     }
 
     fileprivate var isOfRecovery: Bool {
-        [.damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds].contains(self)
+        switch self {
+        case .betterCopyIgnored, .archivedCopyIgnored, .missingArchiveTrusted, .strangerFollowed, .forkDatedByClock, .promotionsUnsaid,
+            .damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds:
+            true
+        default: false
+        }
     }
 
     fileprivate var isOfStart: Bool {
         switch self {
-        case .usersAreNoData, .forceKeepsID, .forcesBesideQuorum, .forcesAgain, .copyRuns, .setAsideWithoutQuorum, .soleVoterAsksNobody,
+        case .usersAreNoData, .forceKeepsID, .forcesAgain, .copyRuns, .setAsideWithoutQuorum, .soleVoterAsksNobody,
             .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes, .restoresForeignTimeline, .rivalNotReported,
-            .movesNotPublished, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored, .anyChoiceAccepted, .convertsUnasked,
+            .movesNotPublished, .drillRestored, .anyChoiceAccepted, .convertsUnasked,
             .repairsAtOldAddresses, .futureTimeTrusted:
             true
         default: false

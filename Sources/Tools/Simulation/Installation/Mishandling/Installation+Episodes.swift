@@ -12,11 +12,10 @@ extension Installation {
         release.slots = (1...5).map { _ in addMachine() }
         release.hasArchive = !oneIn(4) && !plan.misdatesPods
         for machine in release.slots { machine.flags.token = "production" }
-        if oneIn(2) { set(oneIn(2) ? "force-of-last-year" : "restore-of-last-year", on: release.slots) }
+        if oneIn(2) { set(oneIn(2) ? "rebuild-of-last-year" : "restore-of-last-year", on: release.slots) }
         let count = oneIn(4) ? leaveEtcdData() : [1, 1, 3, 3, 3, 5][Int(dice.next(below: 6))]
         note(nil, "an operator installs a release of \(count), \(release.hasArchive ? "with" : "without") an archive")
         scale(to: count)
-        for pod in release.pods { pod.flags.force = nil }
         return (oneIn(4) ? securingFirst() : []) + [convergence()]
     }
 
@@ -48,13 +47,12 @@ extension Installation {
         case 3, 4: return rollback(of: some)
         case 5: return resizing(isRetiring: true) + (oneIn(2) ? [convergence(), pause(30)] + rollback(of: [pods[0]]) : [])
         case 6: return resizing(isRetiring: false)
-        case 7: return forcing(one, .ifQuorumIsLost, without: [])
-        case 8: return forcing(one, oneIn(2) ? .always : .ifQuorumIsLost, without: pods.filter { $0 !== one && !oneIn(5) })
-        case 9: return forcing(one, .always, without: [])
+        case 7, 8: return forcing(one, without: pods.filter { $0 !== one && !oneIn(5) })
+        case 9: return forcing(one, without: [])
         case 10: return moving()
         case 11: return cloning()
         case 12 where release.count >= 3: return damaging(one)
-        case 13 where release.count >= 3, 14 where release.count >= 3: return forcingLaggard(one)
+        case 13 where release.count >= 3, 14 where release.count >= 3: return losingQuorum(beside: one)
         case 15 where release.hasArchive, 16 where release.hasArchive: return drilling()
         case 15...16 where release.count >= 3: return misdating(one)
         default: return oneIn(2) ? cloning() : switchingVersions(of: some)
@@ -151,15 +149,15 @@ extension Installation {
     }
 
     /// The flag stays for one more restart. Pods that were given up return with their volumes.
-    func forcing(_ pod: Machine, _ flag: StartSettings.Force, without absent: [Machine]) -> [Step] {
-        if flag == .always || !absent.isEmpty || isStormy { release.isHarmless = false }
+    func forcing(_ pod: Machine, without absent: [Machine]) -> [Step] {
+        release.isHarmless = false
         for machine in absent { disable(machine) }
-        let force = Step.once("restart \(pod.name) with \(flag.rawValue), without \(absent.map(\.name))") { [unowned self] in
-            restart([pod]) { $0.flags.force = flag }
+        let force = Step.once("restart \(pod.name) with --force-new-cluster, without \(absent.map(\.name))") { [unowned self] in
+            restart([pod]) { $0.flags.forces = true }
         }
         return [pause(20), force, pause(dice.next(below: absent.isEmpty ? 30 : 140))] + (oneIn(3) ? [force, pause(35)] : []) + [
             .once("start the others") { [unowned self] in
-                pod.flags.force = nil
+                pod.flags.forces = false
                 restart(absent)
             }
         ]

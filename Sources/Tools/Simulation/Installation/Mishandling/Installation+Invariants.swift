@@ -38,7 +38,7 @@ extension Installation {
         case .run: if let process = machine.loaded { checkRun(of: process, on: machine, history) }
         case .wait where machine.start?.isAskedToRebuild == true: installer.loadedAt[machine.number] = time
         case .wait
-        where machine.loaded != nil && machine.flagsAtStart.force == nil
+        where machine.loaded != nil && !machine.flagsAtStart.forces
             && time > (installer.loadedAt[machine.number] ?? time) + .milliseconds(2_100):
             report("liveness", "\(machine.name) waits over two seconds for the others or the archive")
         case .startOver(.setAside(let id, _)) where !history.removed.contains(id):
@@ -92,23 +92,6 @@ extension Installation {
         if machine.volume.forcedInto != nil { return report("force", "the same flag forces \(machine.name) twice") }
         if record.cluster == old { return report("force", "\(machine.name) is forced, and keeps the ID of a cluster that may still run") }
         let parent = pedigree.history(of: old, on: machine, at: time)
-        let fellows = witnesses(of: machine).filter { pedigree[$0] === parent }
-        if machine.flagsAtStart.force == .ifQuorumIsLost, fellows.contains(where: \.isLeader), 2 * fellows.count > release.count,
-            !parent.isRolledBack
-        {
-            return report("force", "\(machine.name) forces itself out of a cluster whose quorum answers")
-        }
-        if machine.flagsAtStart.force == .ifQuorumIsLost, !release.isChoiceFresh, !parent.isRolledBack {
-            let end = LogPosition(index: disk.lastIndex, term: disk.runs.last?.term ?? disk.baseTerm)
-            if let better = fellows.first(where: { $0.process?.node.replica.durableEnd ?? end > end }) {
-                return report("force", "\(machine.name) is forced, although \(better.name) has a better copy")
-            }
-            if isCalm(since: machine.startTime),
-                pedigree.archived.contains(where: { $0.history === parent && $0.token == machine.flags.token && $0.end > end.index })
-            {
-                return report("force", "\(machine.name) is forced, although the archive has a better copy")
-            }
-        }
         machine.volume.forcedInto = record.cluster
         pedigree.history(of: record.cluster, on: machine, at: time).parent = parent
         note(machine, "is forced into cluster \(record.cluster)")

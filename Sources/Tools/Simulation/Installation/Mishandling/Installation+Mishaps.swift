@@ -18,8 +18,6 @@ extension Installation {
         for (place, pod) in release.slots.prefix(model.members.count).enumerated() {
             pod.volume.etcd = model.data(of: place, in: release.etcdCluster, at: release.slots.map(\.listing))
         }
-        let voters = model.acknowledged[model.acknowledged.count - 1].voters
-        if oneIn(2), let place = voters.randomly(&dice) { release.slots[place].flags.force = .ifQuorumIsLost }
         // A member that etcd never finished adding is refused.
         release.isHarmless = model.members.indices.allSatisfy { place in model.acknowledged.contains { $0.voters.contains(place) } }
         return model.members.count
@@ -36,8 +34,8 @@ extension Installation {
             let other = release.pods[pod.number % release.count]
             let trouble =
                 switch dice.next(below: 4) {
-                case 0: forcing(pod, .ifQuorumIsLost, without: [])
-                case 1: forcing(other, .always, without: release.pods.filter { $0 !== other })
+                case 0: [Step.once("start \(pod.name)") { [unowned self] in enable(pod) }]
+                case 1: forcing(other, without: release.pods.filter { $0 !== other })
                 default: moving(without: Array(release.pods.filter { $0 !== pod }.prefix((release.count - 1) / 2)))
                 }
             installer.steps.insert(contentsOf: trouble, at: 1)
@@ -58,18 +56,14 @@ extension Installation {
         ]
     }
 
-    /// The pod misses some writes. Then a quorum loses its volumes, and the operator forces the wrong survivor.
-    func forcingLaggard(_ pod: Machine) -> [Step] {
+    /// The pod misses some writes. Then a quorum loses its volumes, and the pod returns as one of the survivors.
+    func losingQuorum(beside pod: Machine) -> [Step] {
         release.isHarmless = false
         release.hasWriters = true
         disable(pod)
         let lost = Array(release.pods.filter { $0 !== pod }.prefix(release.count / 2 + 1))
         let lose = Step.once("lose the volumes of \(lost.map(\.name))") { [unowned self] in restart(lost) { $0.volume = Volume() } }
-        let force = Step.once("force \(pod.name), which lags") { [unowned self] in
-            restart([pod]) { $0.flags.force = .ifQuorumIsLost }
-            pod.flags.force = nil
-        }
-        return [pause(40), lose, pause(5), force, pause(20)]
+        return [pause(40), lose, pause(5), .once("start \(pod.name), which lags") { [unowned self] in restart([pod]) }, pause(20)]
     }
 
     /// Twice, another namespace restores production's archive, and is deleted. Production goes on writing.
@@ -95,7 +89,7 @@ extension Installation {
         release.hasWriters = true
         pod.clock.wallOffset += years
         let force = Step.once("give up all pods but \(survivor.name)") { [unowned self] in
-            installer.steps.insert(contentsOf: forcing(survivor, .always, without: release.pods.filter { $0 !== survivor }), at: 1)
+            installer.steps.insert(contentsOf: forcing(survivor, without: release.pods.filter { $0 !== survivor }), at: 1)
         }
         return [pause(30), .once("set the clock right") { pod.clock.wallOffset -= years }, convergence(), pause(20), force]
     }

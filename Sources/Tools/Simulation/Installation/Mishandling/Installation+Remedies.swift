@@ -118,11 +118,7 @@ extension Installation {
             set(nil, on: [pod])
             restart([pod])
         case .restore: return isAutomatic && empty(release.pods)
-        case .confirmForce(_, let code):
-            release.codes.append(code)
-            set(code, on: [pod])
-            restart([pod]) { $0.flags.force = .ifQuorumIsLost }
-            pod.flags.force = nil
+        case .promote: return false
         case .chooseTimeline(let codes): choose(codes[Int(dice.next(below: UInt64(codes.count)))], for: release.pods)
         case .clearEarlierData where pod.volume.etcd != nil: return empty([pod])
         case .clearEarlierData: return exchange(&pod.volume.hasDataSetAside, with: false) || keepOneTimeline()

@@ -1,3 +1,5 @@
+public import Base
+
 /// A remedy in words. It ends the message of a member that cannot serve, so that it also reaches probes and refused clients.
 public struct Advice: Equatable, Sendable, CustomStringConvertible {
     private static let opening = "Remedy for cluster "
