@@ -122,7 +122,6 @@ final class Installation: Fleet {
             settings.restoresArchive = flags.isAutomatic
         }
         settings.limits.silence = .seconds(8)
-        settings.limits.unlistedSilence = .seconds(4)
         settings.limits.rebuildPatience = .seconds(4)
         settings.limits.rejoinPause = .seconds(3)
         settings.limits.savePause = .seconds(1)
