@@ -10,7 +10,7 @@ extension Start {
 
     /// A damaged member tells how far it can read. One that is loading tells its ancestry, which holds the members of older clusters.
     private var busyHello: Hello? {
-        if var hello = check?.hello(to: 0) {
+        if var hello = phase.check?.evidence.hello(to: 0) {
             hello.features.busy = mayRepair ? .repairing : .damaged
             return hello
         }
@@ -28,34 +28,41 @@ extension Start {
 
     /// Nil while it is loading or repairing its data.
     public func hello(to peer: MemberID) -> Hello? {
-        if let search { return search.hello(to: peer) }
-        guard let conversion, conversion.restore != nil || check != nil else {
-            return isRepairing && !isHeld ? nil : check?.hello(to: peer)
+        switch phase {
+        case .preparing, .examining: return nil
+        case .searching(let search): return search.hello(to: peer)
+        case .converting(let conversion): return conversion.restore == nil ? nil : conversion.hello
+        case .checking(let check):
+            guard check.repair == nil || isHeld else { return nil }
+            var hello = check.evidence.hello(to: peer)
+            if let conversion = check.conversion { hello.features.restore = conversion.restore?.claim }
+            return hello
         }
-        var hello = check?.hello(to: peer) ?? conversion.hello
-        hello.features.restore = conversion.restore?.claim
-        return hello
     }
 
     /// Its data is damaged, and the repair has not ended.
-    public var isRepairing: Bool { repair != .unneeded && repair != .finished }
-    /// Its repair may still succeed. None is begun while the member is held, or is asked to rebuild.
-    var mayRepair: Bool { repair == .running || repair == .due && !isHeld && !isAskedToRebuild }
+    public var isRepairing: Bool { if case .examining = phase { true } else { phase.check?.repair != nil } }
     public var isHeld: Bool { if case .hold = verdict { true } else { false } }
+
+    /// Its repair may still succeed. None is begun while the member is held, or is asked to rebuild.
+    var mayRepair: Bool {
+        let repair = phase.check?.repair
+        return repair == .running || repair == .due && !isHeld && !isAskedToRebuild
+    }
 
     /// Whom the member waits for; nil while it has work of its own.
     public var awaited: String? {
         if isHeld { return "an operator" }
-        if search == nil, check == nil { return nil }
-        if isRepairing { return "the other members, to repair the data directory" }
-        guard let conversion else { return "the other members" }
+        guard let check = phase.check else { return phase.search == nil ? nil : "the other members" }
+        if check.repair != nil { return "the other members, to repair the data directory" }
+        guard let conversion = check.conversion else { return "the other members" }
         return conversion.restore == nil ? "the other members, to convert etcd's data" : "the other members to be restored"
     }
 
     /// Why calls fail. Earlier releases recognize a loading member by these exact words. `detail`: what a repair is waiting for.
     public func refusal(detail: String? = nil) -> (message: String, reason: ErrorReason) {
         var state: String?
-        if search != nil { state = "this member has not joined a cluster yet: it is waiting for the other members" }
+        if case .searching = phase { state = "this member has not joined a cluster yet: it is waiting for the other members" }
         if directory.needsConversion, log == nil {
             state = "this member is converting etcd's data, or waiting for the other members to start"
         }
@@ -65,9 +72,9 @@ extension Start {
     }
 
     /// Where a repair calls this member.
-    public func endpoint(of member: Configuration.Member) -> String { check?.endpoint(of: member) ?? member.endpoint }
+    public func endpoint(of member: Configuration.Member) -> String { phase.check?.evidence.endpoint(of: member) ?? member.endpoint }
     /// Names the other clusters that answer at the members' addresses, or count this member as theirs.
-    public var rivals: String? { check?.rivals }
+    public var rivals: String? { phase.check?.rivalry }
     /// Why an automatic restore would wait if all disks were lost now. Only a leader knows.
-    public var restoreObstacle: String? { check?.restoreObstacle }
+    public var restoreObstacle: String? { phase.check?.evidence.archive.restoreObstacle }
 }

@@ -24,11 +24,21 @@ extension Start {
             return
         }
         // Forcing loads the snapshot by itself, and two stores may not fit.
-        agenda += [.listen(identity, listening), .recover(loadsStore: !mustForce && facts.record?.isForcing != true)]
+        agenda += [.listen(identity, listening), .recover(loadsStore: !history.mustForce && facts.record?.isForcing != true)]
+    }
+
+    /// The first step that has something to do ends it.
+    mutating func prepare() {
+        guard let log else {
+            _ = createMember()
+            return
+        }
+        if adoptName(log) || leaveEmptyCluster(log) || refuseSeparateRestores(log) || beginForcing(log) { return }
+        if log.first == nil { beginSearch(as: log.identity) } else { agenda = [.loadNode()] }
     }
 
     /// A mistyped path, or another program's directory, must not become a member's.
-    mutating func createMember() -> Identity? {
+    private mutating func createMember() -> Identity? {
         if let name = directory.foreignName, !settings.isInPlaceOfEtcd {
             verdict = .refuse(
                 .identity(
@@ -45,7 +55,7 @@ extension Start {
     }
 
     /// Takes over a changed `--name`. The leader then publishes it, unless another member has it.
-    mutating func adoptName(_ log: LogSummary) -> Bool {
+    private mutating func adoptName(_ log: LogSummary) -> Bool {
         var identity = log.identity
         guard let name = settings.name, name != identity.name else { return false }
         if let objection = settings.objection(to: identity) {
@@ -61,8 +71,8 @@ extension Start {
     }
 
     /// The flags change nothing once a member belongs to a cluster, except for an empty cluster that began by mistake.
-    mutating func leaveEmptyCluster(_ log: LogSummary) -> Bool {
-        guard settings.mode == .all, !hasChosenCluster, let mistake = mistake(in: log) else { return false }
+    private mutating func leaveEmptyCluster(_ log: LogSummary) -> Bool {
+        guard settings.mode == .all, !history.hasChosenCluster, let mistake = mistake(in: log) else { return false }
         report(.notice("\(mistake). This member holds no data, so it is joining the cluster that the flag names"))
         // Term and vote stay. After a crash between the two steps the cluster is still empty, and the next start leaves it.
         agenda = [.emptyLog(.recovered), .rewrite(Identity(member: log.identity.member, name: log.identity.name), .recovered)]
@@ -83,14 +93,14 @@ extension Start {
     }
 
     /// etcd's operators restore on every member and keep their flags. With `swiftwater restore`, each would become a cluster of its own.
-    mutating func refuseSeparateRestores(_ log: LogSummary) -> Bool {
+    private mutating func refuseSeparateRestores(_ log: LogSummary) -> Bool {
         guard RestoredCluster.isRestored(log.lastIndex), log.hardState == HardState(term: RestoredCluster.term), !settings.forcesNewCluster
         else { return false }
         let cluster = log.identity.cluster
         guard settings.followCode?.cluster != cluster else { return false }
         let others = settings.peers(of: log.identity.name)
         // Members that have the same list agree on its first name.
-        let shared = isAutomatic ? settings.founders.map(\.name) : settings.nativeList.map(\.name)
+        let shared = settings.isAutomatic ? settings.founders.map(\.name) : settings.nativeList.map(\.name)
         guard !others.isEmpty, shared.min() != log.identity.name else { return false }
         let code = FollowCode(cluster, replacing: record(of: cluster).lineage.ancestors.first?.cluster ?? 0)
         verdict = .refuse(

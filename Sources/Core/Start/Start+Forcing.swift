@@ -8,14 +8,14 @@ import Node
 extension Start {
     mutating func reviewForceFlag() {
         guard directory.hasSpentForce, sabotage != .forcesAgain else { return }
-        guard exchange(&mustForce, with: false) else { return agenda.append(.markForce(isSpent: false, .done)) }
+        guard exchange(&history.mustForce, with: false) else { return agenda.append(.markForce(isSpent: false, .done)) }
         report(
             .warning(
                 "ignoring --force-new-cluster, which the previous start had too. Remove the flag; to force again, delete \(directory.forceMarker)"
             ))
     }
 
-    mutating func spendForceFlag() { if exchange(&mustForce, with: false) { agenda.append(.markForce(isSpent: true, .done)) } }
+    mutating func spendForceFlag() { if exchange(&history.mustForce, with: false) { agenda.append(.markForce(isSpent: true, .done)) } }
 
     /// Also finishes a force that a crash has interrupted, whatever the flags say now.
     mutating func beginForcing(_ log: LogSummary) -> Bool {
@@ -24,7 +24,7 @@ extension Start {
             agenda = [.force(begun)]
         } else if log.first == nil {
             spendForceFlag()
-        } else if mustForce {
+        } else if history.mustForce {
             agenda = [.force(forcing(record(of: cluster), log))]
         }
         return !agenda.isEmpty
@@ -64,7 +64,7 @@ extension Start {
         agenda.append(.save(record, .done))
         directory.record = record
         directory.committed = 0
-        hasChosenCluster = true
+        history.hasChosenCluster = true
     }
 
     mutating func refuseForcingDamage() {

@@ -5,18 +5,19 @@ extension Start {
     /// The first invariant that does not hold between two steps.
     package var brokenInvariant: String? {
         var invariants = Invariants()
-        invariants.expect(search == nil || check == nil, otherwise: "it searches for a cluster, although it has one")
+        let evidence = phase.check?.evidence
+        let repair = phase.check?.repair
         switch verdict {
         case .run:
-            invariants.expect(check?.hasPassed == true, otherwise: "it runs without having passed the check")
-            invariants.expect(check?.own.form == .intact && !isRepairing, otherwise: "it runs on data that is damaged or etcd's")
-            invariants.expect(check?.record.hold == nil, otherwise: "it runs, although its record holds it")
-            invariants.expect(!mustForce, otherwise: "it runs without having been forced")
+            invariants.expect(evidence?.hasPassed == true, otherwise: "it runs without having passed the check")
+            invariants.expect(evidence?.own.form == .intact, otherwise: "it runs on data that is damaged or etcd's")
+            invariants.expect(evidence?.record.hold == nil, otherwise: "it runs, although its record holds it")
+            invariants.expect(!history.mustForce, otherwise: "it runs without having been forced")
         case .hold:
             invariants.expect(obstacle != nil, otherwise: "it is held, and does not say why")
             invariants.expect(repair != .running && repair != .stuck, otherwise: "it repairs data that is held")
         case .wait:
-            invariants.expect(repair != .running || check?.hasPassed == true, otherwise: "it repairs without having passed the check")
+            invariants.expect(repair != .running || evidence?.hasPassed == true, otherwise: "it repairs without having passed the check")
         case .refuse, .fail, .startOver: break
         }
         return invariants.broken

@@ -1,5 +1,5 @@
 import Archive
-@_spi(Sabotage) public import Base
+@_spi(Sabotage) import Base
 import Consensus
 public import Health
 import LogFormat
@@ -8,12 +8,33 @@ import Storage
 
 /// Decides how a member starts: which data it uses, which cluster it belongs to, and whether it may serve. The daemon and the simulator
 /// only carry out its orders. docs/internals/decisions/start.md has the rules and their reasons.
-///
-/// It opens the directory, and finds a cluster if the member has none. `ClusterCheck` then asks the others before any data is repaired,
-/// converted or served. It goes on beside the running node, because evidence may come late.
 public struct Start: Sendable {
+    enum Phase: Sendable {
+        /// It opens the directory, fits the log to the flags, and builds the node.
+        case preparing
+        /// The log is damaged, and the member finds out how far it can read.
+        case examining
+        /// The member is empty, and looks for its first cluster.
+        case searching(ClusterSearch)
+        /// It works on etcd's files, and asks nobody.
+        case converting(Conversion)
+        /// It has data, and asks the others about it. This goes on beside the running node, because evidence may come late.
+        case checking(ClusterCheck)
+    }
+
+    /// What this start has done, so that no phase does it again.
+    struct History: Sendable {
+        /// `--force-new-cluster` has yet to act, and is not spent.
+        var mustForce: Bool
+        /// It has founded, joined, restored or forced the cluster.
+        var hasChosenCluster = false
+        var hasRepaired = false
+        var hasCancelledRebuild = false
+        var rebuildFailure: String?
+    }
+
     public internal(set) var verdict = StartVerdict.wait
-    /// A member that serves may have some too, for other members.
+    /// A member that serves may have some too.
     public private(set) var remedies: [Remedy] = []
     private var shown = Diagnosis()
 
@@ -26,44 +47,34 @@ public struct Start: Sendable {
     var agenda: [StartWork] = [.open(WorkReply { $0.opened($1) })]
     private var isWorking = false
 
+    var phase = Phase.preparing
+    var history: History
     var directory = DirectoryFacts()
     var place: StartPlace?
     var log: LogSummary?
-    /// `--force-new-cluster` has yet to act, and is not spent.
-    var mustForce: Bool
-    /// It stays `finished`, so that damage is repaired only once.
-    var repair = RepairPhase.unneeded
-    var rebuild = RebuildPhase.undecided
-    var search: ClusterSearch?
-    var conversion: Conversion?
-    var hasForcedConversion = false
-    /// This start has founded, joined, restored or forced the cluster.
-    var hasChosenCluster = false
-    /// While the member knows what data it has.
-    var check: ClusterCheck?
-
-    enum RepairPhase { case unneeded, due, running, stuck, finished }
 
     public init(_ settings: StartSettings, seed: UInt64) {
         self.settings = settings
-        mustForce = settings.forcesNewCluster
+        history = History(mustForce: settings.forcesNewCluster)
         dice = SplitMix64(seed: seed)
     }
 
     var sabotage: Sabotage? { settings.limits.sabotage }
-    var isAutomatic: Bool { settings.mode == .auto }
 
     /// Call it for each event, and several times a second. Once the verdict is `run`, use `step(_:beside:)`.
     public mutating func step(_ input: StartInput) -> [StartOrder] {
         now = max(now, input.now)
         wallMs = input.wallMs
-        check.update { [now] in ($0.now, $0.wallMs) = (now, input.wallMs) }
-        search.update { [now] in $0.now = now }
+        phase.search.update { [now] in $0.now = now }
+        phase.check.update { [now] in
+            $0.evidence.now = now
+            $0.evidence.wallMs = input.wallMs
+        }
         if let event = input.event { take(event) }
         switch verdict {
         case .wait, .hold: if agenda.isEmpty { plan() }
         // A save that hangs must not delay a hold.
-        case .run: judge()
+        case .run: plan()
         case .refuse, .fail, .startOver: agenda = []
         }
         if !isWorking, let work = agenda.first {
@@ -74,6 +85,15 @@ public struct Start: Sendable {
         return exchange(&orders, with: [])
     }
 
+    /// Adds the next work to the agenda.
+    private mutating func plan() {
+        switch phase {
+        case .preparing, .examining, .converting: prepare()
+        case .searching(let search): findCluster(search)
+        case .checking(let check): judge(check)
+        }
+    }
+
     private mutating func take(_ event: StartEvent) {
         switch event {
         case .finished(let result):
@@ -82,82 +102,90 @@ public struct Start: Sendable {
             agenda.removeFirst()
             result.deliver(&self)
         case .answered(let call, let outcome):
-            search?.heard(outcome, to: call)
-            check?.heard(outcome, to: call)
+            phase.search?.heard(outcome, to: call)
+            phase.check?.evidence.heard(outcome, to: call)
         case .greeted(let hello):
-            search?.greeted(by: hello)
-            conversion?.greeted(by: hello, now: now)
-            check?.greeted(by: hello)
-        case .listed(let answer): check?.listed(answer)
-        case .repairing(let isStuck): if repair == .running || repair == .stuck { repair = isStuck ? .stuck : .running }
+            phase.search?.greeted(by: hello)
+            if case .converting = phase { phase.conversion?.greeted(by: hello, now: now) }
+            phase.check?.greeted(by: hello)
+        case .listed(let answer): phase.check?.listed(answer)
+        case .repairing(let isStuck):
+            phase.check.update { if $0.repair == .running || $0.repair == .stuck { $0.repair = isStuck ? .stuck : .running } }
         case .repaired(let failure?):
-            if case .lost = failure, let best = check?.rebuilds.first { show(obstacle: "no repair is possible", [.rebuild(best)]) }
+            if case .lost = failure, let best = phase.check.flatMap({ recovery(by: $0).rebuilds.first }) {
+                show(Obstacle(.repairing, "no repair is possible"), [.rebuild(best)])
+            }
             verdict = .fail(failure)
         case .repaired:
             endCheck()
-            repair = .finished
+            history.hasRepaired = true
             agenda.append(.recover(loadsStore: true))
         }
     }
 
     mutating func recovered(_ summary: LogSummary?) {
         log = summary
-        if let identity = summary?.identity { search.update { $0.identity = identity } }
+        if let identity = summary?.identity { phase.search.update { $0.identity = identity } }
     }
 
     mutating func found(_ failure: RecoveryFailure) {
-        guard repair == .unneeded, failure.isDamage else {
+        guard !history.hasRepaired, failure.isDamage else {
             verdict = .fail(failure)
             return
         }
-        guard !mustForce else { return refuseForcingDamage() }
-        repair = .due
+        guard !history.mustForce else { return refuseForcingDamage() }
+        phase = .examining
         agenda = [.examine(failure, WorkReply { $0.beginCheck(of: $1) })]
     }
 
-    /// Adds the next work to the agenda. The first step that has something to do ends it.
-    private mutating func plan() {
-        guard check == nil else { return judge() }
-        guard let log else {
-            _ = createMember()
-            return
-        }
-        if adoptName(log) || leaveEmptyCluster(log) || refuseSeparateRestores(log) || beginForcing(log) { return }
-        if log.first == nil { findCluster(for: log.identity) } else { agenda = [.loadNode()] }
+    /// The stored record, if it is that of the member's present cluster.
+    func record(of cluster: ClusterID) -> StartRecord {
+        directory.record.flatMap { $0.cluster == cluster ? $0 : nil } ?? StartRecord(cluster: cluster)
     }
 
-    mutating func report(_ note: StartNote) { orders.append(.report(note)) }
-
-    /// Logs what is new, unless the node has done so. `cluster` is needed only while the member has none.
-    mutating func show(obstacle cause: String?, _ offered: [Remedy] = [], for cluster: ClusterID = 0, isLogged: Bool = false) {
-        let before = obstacle ?? shown.remedy
-        remedies = offered
-        shown.cluster = check?.cluster ?? cluster
-        shown.steps = offered.steps(settings)
-        shown.explanation = cause ?? ""
-        shown.cause = cause == nil ? .none : currentCause
-        if let text = obstacle ?? shown.remedy, text != before, !isLogged { report(.warning(text)) }
-    }
-
-    private var currentCause: Diagnosis.Cause {
-        guard let check else { return .noCluster }
-        if isHeld { return .held }
-        if isAskedToRebuild { return .rebuilding }
-        if check.own.wasRetired { return .removed }
-        return check.misdirections.isEmpty ? .noQuorum : .misdirected
-    }
+    // MARK: What the operator sees
 
     /// Why the member cannot serve, and the remedy. The log, `status` and `/readyz` all show this text.
     public var obstacle: String? { shown.obstacle }
 
     public var diagnosis: Diagnosis {
         var diagnosis = shown
-        diagnosis.rivals = check?.rivalMembers ?? []
+        diagnosis.rivals = phase.check?.rivals ?? []
         return diagnosis
     }
 
-    /// The stored record, if it is that of the member's present cluster.
-    func record(of cluster: ClusterID) -> StartRecord {
-        directory.record.flatMap { $0.cluster == cluster ? $0 : nil } ?? StartRecord(cluster: cluster)
+    mutating func report(_ note: StartNote) { orders.append(.report(note)) }
+
+    /// Logs what is new, unless the node has done so. `cluster` is needed only while the member has none.
+    mutating func show(_ obstacle: Obstacle?, _ offered: [Remedy] = [], for cluster: ClusterID? = nil, isLogged: Bool = false) {
+        let before = shown.obstacle ?? shown.remedy
+        remedies = offered
+        shown.cluster = cluster ?? phase.check?.evidence.cluster ?? 0
+        shown.cause = obstacle?.cause ?? .none
+        shown.explanation = obstacle?.text ?? ""
+        shown.steps = offered.steps(settings)
+        if let text = shown.obstacle ?? shown.remedy, text != before, !isLogged { report(.warning(text)) }
+    }
+}
+
+// The state of the present phase. Setting one of these to nil changes nothing.
+extension Start.Phase {
+    var search: ClusterSearch? {
+        get { if case .searching(let search) = self { search } else { nil } }
+        set { if let newValue { self = .searching(newValue) } }
+    }
+
+    var check: ClusterCheck? {
+        get { if case .checking(let check) = self { check } else { nil } }
+        set { if let newValue { self = .checking(newValue) } }
+    }
+
+    /// etcd's files are also checked.
+    var conversion: Conversion? {
+        get { if case .converting(let conversion) = self { conversion } else { check?.conversion } }
+        set {
+            guard let newValue else { return }
+            if case .checking = self { check.update { $0.conversion = newValue } } else { self = .converting(newValue) }
+        }
     }
 }

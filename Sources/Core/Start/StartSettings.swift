@@ -42,7 +42,11 @@ public struct StartSettings: Sendable {
 
     /// Not on a shared port, where certificates identify members by name, nor where an empty member finds its place by name.
     private var mayRename: Bool { [.majority, .existing].contains(mode) && hasPeerListener }
+    var isAutomatic: Bool { mode == .auto }
     var mayMeetEtcd: Bool { isInPlaceOfEtcd || hasPeerListener }
+
+    /// Under `--bootstrap auto`, a member that is not listed is not found.
+    func lists(_ name: String) -> Bool { !isAutomatic || founders.contains { $0.name == name } }
 
     /// Why these flags cannot be meant for that member's directory.
     public func objection(to identity: Identity) -> String? {

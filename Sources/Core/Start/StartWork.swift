@@ -74,8 +74,8 @@ extension WorkReply<Void> {
 
     /// The pause counts from the probe's end, because a probe of a host that is switched off takes seconds.
     static let probed = Self { start, _ in
-        start.search.update { [now = start.now] in $0.probeAt = now + .seconds(3) }
-        start.conversion.update { [now = start.now] in $0.probeAt = now + .seconds(1) }
+        start.phase.search.update { [now = start.now] in $0.probeAt = now + .seconds(3) }
+        start.phase.conversion.update { [now = start.now] in $0.probeAt = now + .seconds(1) }
     }
 }
 

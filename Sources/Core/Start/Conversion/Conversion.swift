@@ -21,6 +21,8 @@ struct Conversion: Sendable {
     private(set) var restore: (claim: RestoreClaim, choice: RestoreChoice)?
     private var callers: [(hello: Hello, at: Instant)] = []
     var probeAt = Instant.zero
+    /// `--force-new-cluster` has taken the member out of its etcd cluster.
+    var isForced = false
     /// What the converted members have offered for a download, or why the last attempt came to nothing.
     var offers: [DownloadChoice.Offer]?
     private var setback: (text: String, until: Instant)?
@@ -74,12 +76,12 @@ struct Conversion: Sendable {
 
     /// `newCluster` is the id to use if this member founds a restored cluster.
     mutating func decide(_ roster: Roster, newCluster: ClusterID, now: Instant) -> Step {
-        let waitsWhenRemoved = settings.mode == .auto && settings.limits.sabotage != .convertsUnasked
+        let waitsWhenRemoved = settings.isAutomatic && settings.limits.sabotage != .convertsUnasked
         let answers = roster.answers.filter { etcd.copy.awaited != [own] || etcd[$0.hello.from] != nil }
         if etcd.removed.contains(own)
             || restore == nil && answers.contains(where: { $0.cluster == etcd.cluster && $0.hello.isReceiverRemoved })
         {
-            return waitsWhenRemoved && restore == nil ? .wait(ClusterCheck.removal(from: etcd.cluster)) : .refuse(notAMember, .removed)
+            return waitsWhenRemoved && restore == nil ? .wait(Obstacle.removal(from: etcd.cluster).text) : .refuse(notAMember, .removed)
         }
         guard roster.haveAllCallsEnded else { return .wait(nil) }
         if restore != nil { return decideRestore(roster, newCluster: newCluster, now: now) }
@@ -129,7 +131,7 @@ struct Conversion: Sendable {
         }
         guard let offers = offers.take() else {
             let header = Header(cluster: etcd.cluster, from: own, to: 0)
-            return .work(.survey(sources, header, WorkReply { start, offers in start.conversion.update { $0.offers = offers } }))
+            return .work(.survey(sources, header, WorkReply { start, offers in start.phase.conversion.update { $0.offers = offers } }))
         }
         guard let (offer, state) = DownloadChoice(member: own).decide(offers, unconverted: unconverted),
             let source = sources.first(where: { $0.member == offer.member })
@@ -151,7 +153,7 @@ struct Conversion: Sendable {
             claims: claims)
         let reply = WorkReply<Bool> { start, isComplete in
             guard !isComplete else { return start.finishConversion() }
-            start.conversion?.postpone("cannot download the store from \(source.name) yet", now: start.now)
+            start.phase.conversion?.postpone("cannot download the store from \(source.name) yet", now: start.now)
         }
         return .work(.download(plan, reply))
     }

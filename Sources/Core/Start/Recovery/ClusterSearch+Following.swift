@@ -4,8 +4,8 @@ import Node
 
 // An empty member with a follow code or a `Destination` joins that cluster or a descendant, and never founds one.
 extension ClusterSearch {
-    private var code: FollowCode? { settings.mode == .auto ? nil : settings.followCode }
-    var isFollowing: Bool { settings.mode != .auto && (code != nil || destination != nil) }
+    private var code: FollowCode? { settings.isAutomatic ? nil : settings.followCode }
+    var isFollowing: Bool { !settings.isAutomatic && (code != nil || destination != nil) }
 
     private var wanted: [ClusterID] { [code?.cluster, destination?.cluster].compactMap(\.self) }
 
@@ -47,7 +47,7 @@ extension ClusterSearch {
         let recovered = roster.answers.first {
             $0.isLed && $0.record?.lineage.ancestors.isEmpty == false && $0.configuration[name: own.name] == nil
         }
-        guard settings.mode != .auto, let recovered, let parent = recovered.record?.lineage.ancestors.first?.cluster else { return (0, []) }
+        guard !settings.isAutomatic, let recovered, let parent = recovered.record?.lineage.ancestors.first?.cluster else { return (0, []) }
         return (recovered.cluster, [.follow(Remedy.Follow(recovered.hello, replacing: parent, by: [hello(to: 0)], settings))])
     }
 }

@@ -55,7 +55,7 @@ extension Remedy {
 
     private static func restoreText(_ archived: ClusterID?, _ settings: StartSettings) -> String {
         let purpose = archived.map { "To keep the writes of cluster \($0), restore the archive" } ?? "Otherwise restore a backup"
-        guard settings.mode == .auto, settings.archive != nil else { return "\(purpose) (docs/operate/backup.md)." }
+        guard settings.isAutomatic, settings.archive != nil else { return "\(purpose) (docs/operate/backup.md)." }
         let setting = settings.restoresArchive ? "" : "\(settings.archiveRestoreStep), and "
         let emptying =
             settings.choice.deployment == .chart
@@ -87,7 +87,7 @@ extension Remedy.Rebuild {
         let losses = ["any later writes"] + givenUp.map { "the writes of cluster \($0)" }
         return """
             \(condition)\(upgrade) \(settings.choice.step(setting: code, on: [member])). The best copy is \(source): \
-            \(Copies.text("it", copy)).\(caveat) The rebuilt cluster lacks \(losses.joined(separator: ", and ")). History, sessions and \
+            it has \(copy.text).\(caveat) The rebuilt cluster lacks \(losses.joined(separator: ", and ")). History, sessions and \
             tokens end, and leases restart. No file is erased.
             """
     }
@@ -101,5 +101,14 @@ extension Remedy.Follow {
         let commands = admissions.map { "'swiftwater add-server \($0)'" }.joined(separator: " and ")
         return "To join cluster \(code.cluster), \(removals)\(step). Any data is set aside in removed-ID\(loss)."
             + (admissions.isEmpty ? "" : " Then an administrator must run \(commands).")
+    }
+}
+
+extension CopyState {
+    fileprivate var text: String {
+        let position = "entry \(end.index) of term \(end.term)"
+        let details = (revision > 0 ? [position] : []) + (writtenMs > 0 ? [WallTime.text(writtenMs)] : [])
+        return (revision > 0 ? "revision \(revision)" : position) + (details.isEmpty ? "" : " (\(details.joined(separator: ", ")))")
+            + (committed > end.index ? " and lacks committed entries up to \(committed)" : "")
     }
 }

@@ -78,7 +78,7 @@ extension Remedy.Follow {
     /// `host` is a member of the right cluster. Under `--bootstrap auto`, its leader replaces a silent namesake by itself,
     /// and admits the listed members.
     init(_ host: Hello, replacing replaced: ClusterID, fork: Index? = nil, by followers: [Hello], _ settings: StartSettings) {
-        let isAutomatic = settings.mode == .auto
+        let isAutomatic = settings.isAutomatic
         let sorted = followers.sorted { $0.name < $1.name }
         let followers = sorted.indices.filter { $0 == 0 || sorted[$0 - 1].name != sorted[$0].name }.map { sorted[$0] }
         self.init(code: FollowCode(host.cluster, replacing: replaced, fork: fork), replaced: replaced, members: followers.map(\.name))

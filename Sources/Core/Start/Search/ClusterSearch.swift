@@ -71,11 +71,11 @@ struct ClusterSearch: Sendable {
 
     mutating func heard(_ outcome: Result<Hello, CallFailure>, to call: StartCall) {
         roster.heard(outcome, to: call, now: now)
-        if settings.mode == .auto { AutomaticFounding.review(&self, caller: nil) }
+        if settings.isAutomatic { AutomaticFounding.review(&self, caller: nil) }
     }
 
     mutating func greeted(by caller: Hello) {
-        if settings.mode == .auto { AutomaticFounding.review(&self, caller: caller) }
+        if settings.isAutomatic { AutomaticFounding.review(&self, caller: caller) }
         callBackIfFollowed(caller)
     }
 

@@ -1,41 +1,44 @@
 import Archive
 @_spi(Sabotage) import Base
 import Consensus
+import Health
 import LogFormat
 import Node
 
 extension Start {
-    /// Nothing is said in the cluster's name before the disk holds it.
-    mutating func findCluster(for identity: Identity) {
+    mutating func beginSearch(as identity: Identity) {
         guard let place else { preconditionFailure("a member listens before it looks for its cluster") }
-        guard var current = search else {
-            search = ClusterSearch(identity, at: place, settings, destination: directory.destination, now: now)
-            let others = settings.founders.map(\.name).filter { $0 != identity.name }
-            if let other = settings.join { report(.info("asking \(other) which cluster it belongs to")) }
-            if settings.join == nil, !others.isEmpty { report(.info("waiting to meet \(others.joined(separator: ", "))")) }
-            agenda = [.checkFirstFlags(identity.name, .done)]
-            return
-        }
-        defer { if !hasChosenCluster { search = current } }
+        phase = .searching(ClusterSearch(identity, at: place, settings, destination: directory.destination, now: now))
+        let others = settings.founders.map(\.name).filter { $0 != identity.name }
+        if let other = settings.join { report(.info("asking \(other) which cluster it belongs to")) }
+        if settings.join == nil, !others.isEmpty { report(.info("waiting to meet \(others.joined(separator: ", "))")) }
+        agenda = [.checkFirstFlags(identity.name, .done)]
+    }
+
+    /// Nothing is said in the cluster's name before the disk holds it.
+    mutating func findCluster(_ search: ClusterSearch) {
+        var current = search
+        defer { if case .searching = phase { phase = .searching(current) } }
         guard now < current.probeAt else {
-            agenda = [.refuseEtcd(settings.peers(of: identity.name), .probed)]
+            agenda = [.refuseEtcd(settings.peers(of: current.own.name), .probed)]
             return
         }
-        let request = RestoreRequest(owner: sabotage == .restoresForeignTimeline ? nil : place.advertisement.owner, choice: settings.choice)
+        let request = RestoreRequest(
+            owner: sabotage == .restoresForeignTimeline ? nil : current.advertisement.owner, choice: settings.choice)
         switch current.decide() {
         case .wait(let complaint):
             let (cluster, remedies) = current.remedies
             if case .follow? = remedies.first {
-                show(obstacle: "this member is empty, and cluster \(cluster) has no place for it", remedies, for: cluster)
+                show(Obstacle(.noCluster, "this member is empty, and cluster \(cluster) has no place for it"), remedies, for: cluster)
             } else if let complaint {
-                show(obstacle: complaint, remedies + current.remediesForEarlierData, for: cluster)
+                show(Obstacle(.noCluster, complaint), remedies + current.remediesForEarlierData, for: cluster)
             }
             orders += current.roster.calls(now: now).map { .greet($0, current.hello(to: 0)) }
         case .pledge(let pledged): agenda = [.rewrite(pledged, .recovered)]
         case .inspect: agenda = [.inspect(request, WorkReply { $0.inspected($1.archive, setAside: $1.setAside) })]
         case .refuse(let refusal):
             let (cluster, remedies) = current.remedies
-            if !remedies.isEmpty { show(obstacle: nil, remedies, for: cluster) }
+            if !remedies.isEmpty { show(nil, remedies, for: cluster) }
             verdict = .refuse(refusal)
         case .found(let identity, let first):
             endSearch()
@@ -55,9 +58,9 @@ extension Start {
     }
 
     private mutating func endSearch() {
-        search = nil
-        hasChosenCluster = true
-        show(obstacle: nil)
+        phase = .preparing
+        history.hasChosenCluster = true
+        show(nil)
     }
 
     private mutating func settle(as identity: Identity, first: Configuration, among peers: [Hello]) {
@@ -66,7 +69,7 @@ extension Start {
         report(.info(members.isEmpty ? "found the cluster" : "the cluster is \(state): \(members)", cluster: identity.cluster))
         var record = StartRecord(cluster: identity.cluster)
         let earlier = peers.filter { $0.cluster == identity.cluster }
-        if earlier.isEmpty, isAutomatic { record.lineage.begin(atMs: wallMs) }
+        if earlier.isEmpty, settings.isAutomatic { record.lineage.begin(atMs: wallMs) }
         for known in earlier.compactMap(\.features.record) { record.lineage.merge(known.lineage) }
         directory.record = record
         agenda = [.settle(identity, among: peers, .recovered)] + (record.lineage == Lineage() ? [] : [.save(record, .done)])
@@ -89,6 +92,6 @@ extension Start {
             case .data(let error?), .unreadable(let error): .blocking("cannot use the archive \(url): \(error)", codes: error.codes)
             case .data(nil): .restorable
             }
-        search?.inspected(found)
+        phase.search?.inspected(found)
     }
 }

@@ -19,25 +19,8 @@ public struct DataSummary: Sendable {
     var copy: CopyState
     /// The last entry of which the disk has anything.
     let heldThrough: Index
-
-    // The rest is known only of intact data.
-
-    private(set) var lastIndex: Index = 0
-    private(set) var lastWrite: Index = 0
-    private(set) var isLeader = false
-    /// It follows a leader as a committed member.
-    private(set) var isSettled = false
-    private(set) var hasHadPlace = false
-    private(set) var hasUsers = false
-    private(set) var isRemoved = false
-    /// The present leader has taken a client's write.
-    private(set) var hasFreshWrite = false
-    /// The store is ahead of the disk, so `copy.revision` is not durable.
-    private(set) var isAheadOfDisk = false
-    /// The members that it is connected to, and those at whose addresses somebody unsuitable answers.
-    private(set) var reached: [String] = []
-    private(set) var refused: [String] = []
-    private(set) var whyNotEnrolled: String?
+    /// Only intact data has a node.
+    private(set) var node = NodeSummary()
 
     public init(_ node: borrowing Node) {
         form = .intact
@@ -45,24 +28,12 @@ public struct DataSummary: Sendable {
         hello = node.hello(to: 0)
         configuration = node.replica.configuration
         recorded = node.replica.configuration.members
-        let isLed = node.replica.leader != nil && !node.replica.isRemoved
         copy = CopyState(end: node.replica.durableEnd)
         heldThrough = node.replica.durableEnd.index
         copy.revision = node.replica.revision
-        copy.hasLeader = isLed
+        copy.hasLeader = node.replica.leader != nil && !node.replica.isRemoved
         copy.committed = max(node.replica.logEnds.committed, node.replica.hasLostEntries ? node.replica.lostThrough : 0)
-        lastIndex = node.replica.logEnds.last
-        lastWrite = node.replica.lastWrite.index
-        isLeader = node.replica.role == .leader
-        isRemoved = node.replica.isRemoved
-        hasHadPlace = node.hasHadPlace
-        hasUsers = node.replica.isAuthOn
-        isSettled = isLed && !node.replica.isWarmingUp && node.replica.configuration[node.replica.id] != nil
-        hasFreshWrite = isLed && node.replica.lastWrite.term == node.replica.term
-        isAheadOfDisk = node.replica.appliedIndex > node.replica.durableIndex
-        reached = node.replica.configuration.members.filter { node.reaches($0.id) }.map(\.name)
-        refused = node.objections.map(\.name)
-        whyNotEnrolled = node.whyNotEnrolled
+        self.node = NodeSummary(node, isLed: copy.hasLeader)
     }
 
     /// `Start` adds the member's address. `readable` is `Salvage.end`.
@@ -93,13 +64,51 @@ public struct DataSummary: Sendable {
     var id: MemberID { hello.from }
     var name: String { hello.name }
     var isLed: Bool { copy.hasLeader }
+    var configurationIndex: Index { hello.configuration?.index ?? 0 }
     /// A committed configuration has it, and it follows a leader.
-    var isAdmitted: Bool { isSettled && hello.configuration?.index ?? 0 <= copy.committed }
+    var isAdmitted: Bool { node.isSettled && configurationIndex <= copy.committed }
     var voters: [Configuration.Member] { configuration.members.filter(\.isVoter) }
     /// Its log has its removal, which it may have stopped too early to see committed.
-    var wasRetired: Bool { isRemoved || configuration.removed.contains(id) }
+    var wasRetired: Bool { node.isRemoved || configuration.removed.contains(id) }
     /// The rules for a sole voter compare logs, so they wait until the log can be read.
     var isSoleVoter: Bool { form == .intact && configuration.voters == [id] }
     /// A member goes on believing in a dead leader for an election timeout, but its connections break at once.
-    var reachesQuorum: Bool { voters.count { $0.id == id || reached.contains($0.name) } >= configuration.quorum }
+    var reachesQuorum: Bool { voters.count { $0.id == id || node.reached.contains($0.name) } >= configuration.quorum }
+}
+
+/// The state of the node that was built from the data.
+struct NodeSummary: Sendable {
+    var lastIndex: Index = 0
+    var lastWrite: Index = 0
+    var isLeader = false
+    /// It follows a leader as a committed member.
+    var isSettled = false
+    var hasHadPlace = false
+    var hasUsers = false
+    var isRemoved = false
+    /// The present leader has taken a client's write.
+    var hasFreshWrite = false
+    /// The store is ahead of the disk, so its revision is not durable.
+    var isAheadOfDisk = false
+    /// The members that it is connected to, and those at whose addresses somebody unsuitable answers.
+    var reached: [String] = []
+    var refused: [String] = []
+    var whyNotEnrolled: String?
+}
+
+extension NodeSummary {
+    fileprivate init(_ node: borrowing Node, isLed: Bool) {
+        lastIndex = node.replica.logEnds.last
+        lastWrite = node.replica.lastWrite.index
+        isLeader = node.replica.role == .leader
+        isSettled = isLed && !node.replica.isWarmingUp && node.replica.configuration[node.replica.id] != nil
+        hasHadPlace = node.hasHadPlace
+        hasUsers = node.replica.isAuthOn
+        isRemoved = node.replica.isRemoved
+        hasFreshWrite = isLed && node.replica.lastWrite.term == node.replica.term
+        isAheadOfDisk = node.replica.appliedIndex > node.replica.durableIndex
+        reached = node.replica.configuration.members.filter { node.reaches($0.id) }.map(\.name)
+        refused = node.objections.map(\.name)
+        whyNotEnrolled = node.whyNotEnrolled
+    }
 }

@@ -24,6 +24,7 @@ struct PeerAnswer: Sendable {
     var isRemoved: Bool { configuration.removed.contains(hello.from) && configurationIndex <= hello.succession.through }
     var isHeld: Bool { record?.hold != nil }
     var isAwakeAndLed: Bool { isLed && !hello.features.isWaking }
+    var hasRemovedReceiver: Bool { isLed && hello.isReceiverRemoved }
 
     /// Without `--bootstrap auto`, 0.3.0 tells only whether it is awake, and earlier versions tell nothing.
     var isLed: Bool {
@@ -38,6 +39,9 @@ struct PeerAnswer: Sendable {
         return CopyState(end: LogPosition(index: hello.succession.through, term: hello.succession.starts.last?.term ?? 0))
     }
 
+    /// When its line left that cluster; nil unless it is a descendant.
+    func forkMs(from ancestor: ClusterID) -> UInt64? { record?.lineage.forkMs(from: ancestor) }
+
     /// A member that has yet to convert etcd's files belongs to their cluster.
     func belongs(to own: ClusterID) -> Bool { cluster == own || cluster == 0 && hello.features.conversion?.cluster == own }
 }
@@ -45,6 +49,9 @@ struct PeerAnswer: Sendable {
 extension Hello {
     /// Whether the member belongs to that cluster, or to a descendant.
     func continues(_ other: ClusterID) -> Bool { cluster == other || features.record?.lineage.forkMs(from: other) != nil }
+
+    /// Whether the sender's configuration has a member at the other's address.
+    func counts(_ other: Hello) -> Bool { configuration?.configuration.members.contains(where: other.sharesAddress) ?? false }
 }
 
 extension [PeerAnswer] {

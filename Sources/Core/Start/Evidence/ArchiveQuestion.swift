@@ -24,10 +24,33 @@ public struct ArchiveQuestion: Sendable {
 public struct ArchiveAnswer: Sendable {
     let cluster: ClusterID
     /// Nil if the archive could not be listed.
-    let relatives: Relatives?
+    var relatives: Relatives?
     var restoreObstacle: String?
 
     public var hasFailed: Bool { relatives == nil }
+}
+
+/// What the listings of the archive have shown.
+struct ArchiveListing: Sendable {
+    /// `.never` while a listing is under way, and without an archive.
+    var dueAt: Instant
+    /// From the last listing that succeeded.
+    private(set) var relatives: Relatives?
+    /// When the last listing ended, and whether it succeeded.
+    private(set) var endedAt: Instant?
+    private(set) var isReadable = false
+    /// Why an automatic restore would wait if all disks were lost now.
+    var restoreObstacle: String?
+
+    init(dueAt: Instant) { self.dueAt = dueAt }
+
+    mutating func take(_ answer: ArchiveAnswer, now: Instant, pause: Interval) {
+        dueAt = now + pause
+        endedAt = now
+        isReadable = !answer.hasFailed
+        relatives = answer.relatives ?? relatives
+        restoreObstacle = answer.restoreObstacle
+    }
 }
 
 /// What an empty member finds in the archive.

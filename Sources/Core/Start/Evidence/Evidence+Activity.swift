@@ -2,10 +2,9 @@ import Archive
 @_spi(Sabotage) import Base
 import Consensus
 
-// When the member's cluster was last active. A cluster without a leader is *waking*. It is *awake* once it takes a client's write, or the
-// listed members and the archive have shown no successor; without `--bootstrap auto`, a leader is enough. Only a waking member gives way
-// to a successor; an awake one outlives it.
-extension ClusterCheck {
+// When the member's cluster was last active. A cluster without a leader is *waking*. With one, it is *awake* once it takes a client's
+// write, or `StartRules.wakes` says so. Only a waking member gives way to a successor; an awake one outlives it.
+extension Evidence {
     struct Activity: Sendable {
         fileprivate var saved: StartRecord
         fileprivate var saveAt = Instant.zero
@@ -30,15 +29,12 @@ extension ClusterCheck {
     }
 
     func hasOutlived(forkMs: UInt64) -> Bool {
-        [record.activeMs, relatives?.ownMs ?? 0].contains { forkMs <= $0 && isPlausible($0, beside: forkMs) }
-            && (isAutomatic || limits.sabotage != .laterWritesIgnored)
+        [record.activeMs, archive.relatives?.ownMs ?? 0].contains { forkMs <= $0 && isPlausible($0, beside: forkMs) }
+            && limits.sabotage != .laterWritesIgnored
     }
 
-    /// An entry or idle mark in the archive would make a waking cluster seem to have outlived its descendants.
-    var mayArchive: Bool {
-        guard isAutomatic, !activity.isAwake else { return true }
-        return relatives?.descendants.allSatisfy { hasOutlived(forkMs: $0.lineage.forkMs(from: cluster) ?? 0) } ?? false
-    }
+    /// It has had no leader for longer than an election takes.
+    var isLeaderless: Bool { now >= activity.lastLedAt + limits.leaderless }
 
     mutating func noteActivity(atMs timeMs: UInt64, orUpTo forkMs: UInt64 = 0) {
         if isPlausible(timeMs, beside: forkMs) { record.activeMs = max(record.activeMs, timeMs) }
@@ -49,21 +45,21 @@ extension ClusterCheck {
     mutating func recallActivity(lastWriteMs: UInt64) {
         noteActivity(atMs: record.lineage.beganMs)
         if isPlausible(lastWriteMs) { noteActivity(atMs: min(lastWriteMs, wallMs)) }
-        guard storedWrite > record.activeThrough, !isAutomatic || own.form == .etcd else { return }
+        guard outset.storedWrite > record.activeThrough, !settings.isAutomatic || own.form == .etcd else { return }
         noteActivity(atMs: own.copy.writtenMs)
         record.activeThrough = own.heldThrough
     }
 
     /// Follows the running node.
-    mutating func keepTime() {
+    mutating func keepTime(wakes: (Evidence) -> Bool) {
         // This comes first, because a machine that was frozen still believes in its leader.
-        if now >= activity.lastLedAt + limits.leaderless {
-            if activity.isAwake, listAt != .never { listAt = now }
+        if isLeaderless {
+            if activity.isAwake, archive.dueAt != .never { archive.dueAt = now }
             activity.isAwake = false
             activity.ledSinceMs = .max
         }
-        record.lineage.note(writeAt: own.lastWrite)
-        let hasWritten = exchange(&activity.notedWrite, with: own.lastWrite) != own.lastWrite && own.hasFreshWrite
+        record.lineage.note(writeAt: own.node.lastWrite)
+        let hasWritten = exchange(&activity.notedWrite, with: own.node.lastWrite) != own.node.lastWrite && own.node.hasFreshWrite
         guard own.isLed else { return }
         activity.lastLedAt = now
         activity.ledSinceMs = min(activity.ledSinceMs, wallMs)
@@ -74,10 +70,9 @@ extension ClusterCheck {
         }
         if hasWritten {
             record.activeMs = max(record.activeMs, wallMs)
-            record.activeThrough = own.lastIndex
+            record.activeThrough = own.node.lastIndex
         }
-        let isAlone = roster.haveAllAnswered && (relatives != nil || settings.archive == nil) && successor(among: forks) == nil
-        activity.isAwake = activity.isAwake || !isAutomatic || hasWritten || isAlone || fellows.contains(where: \.isAwakeAndLed)
+        if !activity.isAwake, hasWritten || wakes(self) { activity.isAwake = true }
         for fork in forks
         where own.reachesQuorum && (activity.isAwake || activity.ledSinceMs < fork.forkMs) && record.activeMs < fork.forkMs {
             record.activeMs = fork.forkMs

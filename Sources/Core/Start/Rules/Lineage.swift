@@ -1,0 +1,123 @@
+import Archive
+import Base
+import Consensus
+import Node
+
+/// A cluster of the same owner that descends from this one, is at the address of one of its voters, or has resumed after it.
+struct Fork {
+    let cluster: ClusterID
+    let forkMs: UInt64
+    let hasWrites: Bool
+    /// It descends from this cluster, or was restored since, and answers at the address of one of its members.
+    var hasTakenMember = false
+}
+
+// How other clusters are related to this one, in every bootstrap mode.
+extension Evidence {
+    var forks: [Fork] {
+        var found = witnesses.flatMap(forks)
+        for archived in archive.relatives?.descendants ?? [] {
+            guard let forkMs = archived.lineage.forkMs(from: cluster) else { continue }
+            found.append(Fork(cluster: archived.cluster, forkMs: forkMs, hasWrites: archived.lineage.hasWrites(since: forkMs)))
+        }
+        // A volume that fails to mount twice uncovers the cluster that was restored in its place the first time.
+        for ancestor in archive.relatives?.ancestors ?? [] where record.lineage.unchangedAncestors.contains(ancestor.cluster) {
+            found.append(Fork(cluster: ancestor.cluster, forkMs: min(ancestor.lastMs, outset.wallMs), hasWrites: true))
+        }
+        // A held member passes on what it has seen.
+        for hold in fellows.compactMap(\.record?.hold) where hold.cause == .superseded {
+            found.append(Fork(cluster: hold.rival, forkMs: hold.forkMs, hasWrites: true, hasTakenMember: true))
+        }
+        return found
+    }
+
+    private func forks(shownBy rival: PeerAnswer) -> [Fork] {
+        guard let lineage = rival.record?.lineage else { return [] }
+        let chosen = chosenForkMs(of: rival).map { [Fork(cluster: rival.cluster, forkMs: $0, hasWrites: true, hasTakenMember: true)] } ?? []
+        // A stale name may lead anywhere. A cluster that has taken this one's place lists the address as its own.
+        let isStray = isBystander(rival) && rival.hello.address != rival.endpoint.endpointAddress
+        let displaced = isStray ? nil : own.configuration[name: rival.name]
+        guard let forkMs = lineage.forkMs(from: cluster) ?? (displaced?.isVoter == true ? lineage.beganMs : nil) else { return chosen }
+        // A backup names only its own cluster, which may be a descendant or an ancestor of this one.
+        let mayDescend = lineage.forkMs(from: cluster) != nil || rival.hello.features.isRestored && !lineage.ancestors.isEmpty
+        var fork = Fork(cluster: rival.cluster, forkMs: forkMs, hasWrites: lineage.hasWrites(since: forkMs))
+        fork.hasTakenMember = displaced != nil && rival.isExpected && mayDescend
+        return chosen + [fork]
+    }
+
+    /// The first fork that counts, unless this cluster has outlived it, or it has given way to this cluster.
+    func successor(where counts: (Fork) -> Bool) -> Hold? {
+        let found = forks.first { fork in
+            counts(fork) && !hasOutlived(forkMs: fork.forkMs)
+                && !rivals.contains { $0.cluster == fork.cluster && $0.record?.hold?.rival == cluster }
+        }
+        return found.map { Hold(cause: .superseded, rival: $0.cluster, forkMs: $0.forkMs) }
+    }
+
+    /// The cluster that a quorum of the voters was forced or restored into, without this member.
+    var replacingCluster: ClusterID? {
+        let answers = strangers.filter { own.configuration[name: $0.name]?.isVoter == true }.map(\.hello)
+        return cluster.successor(among: answers, quorum: own.configuration.quorum)
+    }
+
+    /// A member of an unrelated cluster that answers in the place of another name. It shows only that an address has changed hands.
+    func isBystander(_ stranger: PeerAnswer) -> Bool {
+        let isRelated = stranger.forkMs(from: cluster) != nil || record.lineage.forkMs(from: stranger.cluster) != nil
+        return stranger.hello.name != stranger.name && !isRelated
+    }
+
+    var ledSuccessor: PeerAnswer? { rivals.first { $0.isLed && $0.forkMs(from: cluster) != nil } }
+    var ledRival: PeerAnswer? { rivals.first { $0.isLed && !isBystander($0) } }
+
+    /// Its cluster was rebuilt or restored, and has never had as many members as its flags name. A force removes the others instead, and
+    /// a copy runs at another address than the one that is listed for it.
+    var awaitsFollowers: Bool {
+        guard hasPassed, !settings.isAutomatic, !record.lineage.ancestors.isEmpty, own.configuration.removed.isEmpty else { return false }
+        let isCopy = settings.founders.contains { $0.name == own.name && !$0.sharesAddress(with: own.hello) }
+        return !isCopy && own.configuration[own.id] != nil && own.configuration.members.count <= settings.peers(of: own.name).count
+    }
+
+    // MARK: The follow code in the settings
+
+    /// The follow code, if it gives up this member's cluster. The member must then not vote.
+    var replacingCode: FollowCode? { settings.followCode.flatMap { $0.cluster != cluster && $0.replaces(cluster) ? $0 : nil } }
+
+    /// When the witness's cluster took this one's place, if the follow code leads there.
+    private func chosenForkMs(of witness: PeerAnswer) -> UInt64? {
+        guard let chosen = settings.followCode?.cluster, let lineage = witness.record?.lineage, lineage.beganMs > 0 else { return nil }
+        guard witness.hello.continues(chosen), chosen != cluster, record.lineage.forkMs(from: chosen) == nil else { return nil }
+        return lineage.forkMs(from: cluster) ?? (witness.cluster == chosen ? lineage.beganMs : nil)
+    }
+
+    /// Where this member goes, once the cluster that its follow code names has a leader and room for it.
+    var destination: Destination? {
+        guard let code = settings.followCode else { return nil }
+        let witness =
+            if code.cluster == cluster {
+                fellows.first { $0.isLed && record.hold?.cause == .diverged && joining($0).code == code }
+            } else {
+                rivals.first { $0.isLed && $0.hello.continues(code.cluster) && (code.replaces(cluster) || isLeftBehind(by: $0)) }
+            }
+        guard let witness, !joining(witness).namesakes.contains(own.name) else { return nil }
+        let role = own.configuration[own.id].map { HelloFeatures.Role(isLearner: $0.standing == .learner, priority: $0.priority) }
+        return Destination(cluster: witness.cluster, endpoint: witness.endpoint, role: role)
+    }
+
+    /// One code also serves the members that have missed an earlier recovery, or whose cluster is newer than a restored backup.
+    private func isLeftBehind(by witness: PeerAnswer) -> Bool {
+        guard let forkMs = chosenForkMs(of: witness) else { return false }
+        return !hasOutlived(forkMs: forkMs) && !own.isLed && !fellows.contains(where: \.isLed)
+    }
+
+    /// How this member, and those with the same data, join the witness's cluster.
+    func joining(_ witness: PeerAnswer) -> Remedy.Follow {
+        let fork = witness.cluster == cluster ? dispute(with: witness)?.lowerBound ?? own.copy.end.index : nil
+        let others = fork == nil ? (fellows + roster.busyAnswers.filter { $0.cluster == cluster }).map(\.hello) : []
+        let losesWrites = witness.forkMs(from: cluster).map(hasOutlived) ?? true
+        // The code for the parent serves all ancestors: see `isLeftBehind`.
+        let replaced = losesWrites || own.isLed ? cluster : witness.record?.lineage.ancestors.first?.cluster ?? cluster
+        var follow = Remedy.Follow(witness.hello, replacing: replaced, fork: fork, by: [own.hello] + others, settings)
+        follow.losesWrites = losesWrites
+        return follow
+    }
+}
