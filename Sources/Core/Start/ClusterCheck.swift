@@ -114,7 +114,8 @@ struct ClusterCheck: Sendable {
     var rivalry: String? {
         guard !rivals.isEmpty else { return nil }
         let found = rivals.map { "\($0.name) \($0.isHeld ? "is held with data of" : "belongs to") cluster \($0.cluster)" }
-        return "a rival cluster answers: \(found.joined(separator: ", ")), while this member belongs to cluster \(evidence.cluster)"
+        let facts = "\(found.joined(separator: ", ")), while this member belongs to cluster \(evidence.cluster)"
+        return rivals.allSatisfy(\.isHeld) ? facts : "a rival cluster answers: \(facts)"
     }
 
     /// Why the member does not serve.

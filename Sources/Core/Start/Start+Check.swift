@@ -20,7 +20,8 @@ extension Start {
         own.copy.committed = max(own.copy.committed, directory.committed)
         let outset = Evidence.Outset(
             at: now, wallMs: wallMs, process: dice.next(), owner: place.advertisement.owner, hasChosenCluster: history.hasChosenCluster,
-            storedWrite: log.map { $0.lastWrite?.index ?? $0.unreadThrough } ?? own.heldThrough, joinedAt: directory.destination?.endpoint)
+            storedWrite: log.map { $0.lastWrite?.index ?? $0.unreadThrough } ?? own.heldThrough,
+            dataMs: max(own.copy.writtenMs, log?.lastWrite?.timeMs ?? 0), joinedAt: directory.destination?.endpoint)
         var check = ClusterCheck(Evidence(own, record(of: own.cluster), log, outset, settings))
         if own.form == .etcd {
             check.conversion = phase.conversion

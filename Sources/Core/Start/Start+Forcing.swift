@@ -30,11 +30,20 @@ extension Start {
         return !agenda.isEmpty
     }
 
-    /// The record of a new cluster that continues `old` behind this entry.
-    mutating func successor(of old: StartRecord, after index: Index, as id: ClusterID? = nil) -> StartRecord {
+    /// The record of a new cluster that continues `old` behind this entry. `dataMs`: it is known to be later than this now.
+    mutating func successor(of old: StartRecord, after index: Index, dataMs: UInt64, as id: ClusterID? = nil) -> StartRecord {
         var new = StartRecord(cluster: id ?? ClusterID(max(dice.next(), 1)), lineage: old.lineage.child(of: old.cluster, after: index))
-        new.lineage.begin(atMs: max(wallMs, old.activeMs + 1, (old.hold?.forkMs ?? 0) + 1))
+        // Otherwise the old members seem to have outlived the fork. They may have stored their last write a moment later than this one.
+        let earliestMs = min(dataMs < wallMs ? wallMs : dataMs + 1_000, Lineage.timeLimit - 1)
+        new.lineage.begin(atMs: max(earliestMs, old.activeMs + 1, (old.hold?.forkMs ?? 0) + 1))
         return new
+    }
+
+    /// The time of the data that a force starts from. A clone must not hold its original for years because a leader's clock was once wrong.
+    var forcedDataMs: UInt64 {
+        let writtenMs = directory.segmentTimes.map(\.modifiedMs).max() ?? 0
+        let loggedMs = log?.lastWrite?.timeMs ?? 0
+        return max(writtenMs, loggedMs <= max(wallMs, writtenMs) + Evidence.mostSkewMs ? loggedMs : 0)
     }
 
     /// Says what the member knows to be missing. A lone member gets a new ID too, because its directory may be a copy of one that runs.
@@ -51,7 +60,8 @@ extension Start {
         if let hold = old.hold {
             report(.warning("this member was held: the new cluster lacks what cluster \(hold.rival) has written since"))
         }
-        var new = successor(of: old, after: log.lastIndex, as: sabotage == .forceKeepsID && log.hasBeenAlone ? old.cluster : nil)
+        let keptID = sabotage == .forceKeepsID && log.hasBeenAlone ? old.cluster : nil
+        var new = successor(of: old, after: log.lastIndex, dataMs: forcedDataMs, as: keptID)
         new.isForcing = true
         return new
     }

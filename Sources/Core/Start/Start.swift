@@ -150,7 +150,9 @@ public struct Start: Sendable {
 
     public var diagnosis: Diagnosis {
         var diagnosis = shown
-        diagnosis.rivals = phase.check?.rivals ?? []
+        guard case .checking(let check) = phase else { return diagnosis }
+        diagnosis.rivals = check.rivals
+        if check.evidence.isLeaderless, let doubt = check.evidence.archiveDoubt { diagnosis.archiveProblem = doubt }
         return diagnosis
     }
 
@@ -163,7 +165,7 @@ public struct Start: Sendable {
         shown.cluster = cluster ?? phase.check?.evidence.cluster ?? 0
         shown.cause = obstacle?.cause ?? .none
         shown.explanation = obstacle?.text ?? ""
-        shown.steps = offered.steps(settings)
+        shown.steps = offered.steps(settings, isBlocked: obstacle != nil)
         if let text = shown.obstacle ?? shown.remedy, text != before, !isLogged { report(.warning(text)) }
     }
 }

@@ -29,6 +29,8 @@ public struct Relatives: Sendable {
     public var ownEnd: ArchivePoint?
     /// That timeline; nil if it needs another key.
     public var ownTimeline: Timeline?
+    /// It has no timeline of any cluster.
+    public var isEmpty = false
 }
 
 extension Archive {
@@ -36,6 +38,7 @@ extension Archive {
     public func relatives(of cluster: ClusterID, owner: String?, ancestors: [ClusterID]) throws(ArchiveError) -> Relatives {
         let timelines = try timelines()
         var found = Relatives()
+        found.isEmpty = timelines.isEmpty
         for timeline in timelines where timeline.cluster != cluster {
             let label = try label(of: timeline)
             guard label.owner == owner else { continue }

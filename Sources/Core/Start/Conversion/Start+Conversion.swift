@@ -27,7 +27,7 @@ extension Start {
     mutating func convertAlone(as rebuilt: StartRecord? = nil, jumpingTo base: Index? = nil) {
         guard var conversion = phase.conversion else { return }
         let etcd = conversion.etcd
-        let record = rebuilt ?? successor(of: record(of: etcd.cluster), after: etcd.copy.end.index.next)
+        let record = rebuilt ?? successor(of: record(of: etcd.cluster), after: etcd.copy.end.index.next, dataMs: forcedDataMs)
         conversion.isForced = rebuilt == nil && !etcd.isAlone
         phase = .converting(conversion)
         carryOut(conversion.alone(in: record.cluster, jump: base.map { ConversionPlan.Jump(base: $0, nowMs: wallMs) }))

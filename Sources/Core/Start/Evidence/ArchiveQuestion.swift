@@ -11,8 +11,11 @@ public struct ArchiveQuestion: Sendable {
 
     /// Blocking.
     public func run(on archive: Archive) -> ArchiveAnswer {
-        var answer = ArchiveAnswer(cluster: cluster, relatives: try? archive.relatives(of: cluster, owner: owner, ancestors: ancestors))
-        guard let forecast, answer.relatives != nil else { return answer }
+        var answer = ArchiveAnswer(cluster: cluster)
+        do { answer.relatives = try archive.relatives(of: cluster, owner: owner, ancestors: ancestors) } catch {
+            answer.failure = "\(error)"
+        }
+        guard let forecast, !answer.hasFailed else { return answer }
         do { _ = try archive.automaticRestore(for: forecast) } catch {
             // The archiver reports an outage.
             if error.kind != .unavailable { answer.restoreObstacle = "\(error)" }
@@ -25,6 +28,7 @@ public struct ArchiveAnswer: Sendable {
     let cluster: ClusterID
     /// Nil if the archive could not be listed.
     var relatives: Relatives?
+    var failure = ""
     var restoreObstacle: String?
 
     public var hasFailed: Bool { relatives == nil }
@@ -39,6 +43,8 @@ struct ArchiveListing: Sendable {
     /// When the last listing ended, and whether it succeeded.
     private(set) var endedAt: Instant?
     private(set) var isReadable = false
+    /// Why the last listing does not tell how much the archive holds of this cluster.
+    private(set) var doubt: String?
     /// Why an automatic restore would wait if all disks were lost now.
     var restoreObstacle: String?
 
@@ -50,6 +56,12 @@ struct ArchiveListing: Sendable {
         isReadable = !answer.hasFailed
         relatives = answer.relatives ?? relatives
         restoreObstacle = answer.restoreObstacle
+        guard let found = answer.relatives else {
+            doubt = "cannot be read (\(answer.failure))"
+            return
+        }
+        // A mount that has failed looks like an archive that was never written.
+        doubt = found.ownEnd != nil ? nil : found.isEmpty ? "is missing or empty" : "has nothing of this cluster"
     }
 }
 

@@ -21,7 +21,7 @@ extension Evidence {
     }
 
     /// A time further ahead than this comes from a wrong clock, and would outlive every successor.
-    private static let mostSkewMs: UInt64 = 600_000
+    static let mostSkewMs: UInt64 = 600_000
 
     /// `forkMs` may be as far ahead as the time, if the same clock gave both.
     private func isPlausible(_ timeMs: UInt64, beside forkMs: UInt64 = 0) -> Bool {
@@ -35,6 +35,12 @@ extension Evidence {
 
     /// It has had no leader for longer than an election takes.
     var isLeaderless: Bool { now >= activity.lastLedAt + limits.leaderless }
+
+    /// The latest time that a copy of the cluster's data shows: this member's, a fellow's, or the archive's.
+    var latestDataMs: UInt64 {
+        guard limits.sabotage != .forkDatedByClock else { return 0 }
+        return max(outset.dataMs, reachableCopies.map(\.state.writtenMs).max() ?? 0, archive.copy?.writtenMs ?? 0)
+    }
 
     mutating func noteActivity(atMs timeMs: UInt64, orUpTo forkMs: UInt64 = 0) {
         if isPlausible(timeMs, beside: forkMs) { record.activeMs = max(record.activeMs, timeMs) }

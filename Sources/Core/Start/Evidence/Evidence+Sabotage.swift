@@ -19,6 +19,10 @@ extension Evidence {
         case .setAsideWithoutQuorum where isFellow && own.isSoleVoter && !hasPassed:
             hello.features.auto = .led
             hello.configuration = hello.configuration.map { .init(index: $0.index, configuration: Configuration(members: [answer.sender])) }
+        case .strangerFollowed where !isFellow && hello.cluster != 0:
+            var lineage = record.lineage.child(of: cluster, after: 0)
+            lineage.begin(atMs: 0)
+            hello.features.record = StartRecord(cluster: hello.cluster, lineage: lineage)
         default: break
         }
         return .success(hello)
@@ -30,6 +34,7 @@ extension Evidence {
         case .archivedSuccessorIgnored:
             answer.relatives.update { $0.descendants = [] }
             answer.relatives.update { $0.ancestors = [] }
+        case .archivedCopyIgnored: answer.relatives.update { $0.ownEnd.update { $0.term = 0 } }
         default: break
         }
         return answer

@@ -17,6 +17,8 @@ struct Evidence: Sendable {
         let hasChosenCluster: Bool
         /// The last entry on disk that may be a client's write.
         let storedWrite: Index
+        /// The latest time that the data shows, however wrong the clock is now.
+        let dataMs: UInt64
         /// Where the member asks to be admitted, if the flags do not say.
         let joinedAt: String?
     }
@@ -72,6 +74,15 @@ struct Evidence: Sendable {
     /// Only `--bootstrap auto` tells clusters apart by their tokens.
     var owner: String? { settings.isAutomatic ? outset.owner : nil }
 
+    /// A listing has ended since the cluster last had a leader.
+    private var isArchiveCurrent: Bool { archive.endedAt.map { $0 >= activity.lastLedAt } ?? false }
+
+    /// Why a member without a leader cannot tell how much the archive holds of its cluster; nil if it can, or has no archive.
+    var archiveDoubt: String? {
+        guard let url = settings.archive, limits.sabotage != .missingArchiveTrusted else { return nil }
+        return (isArchiveCurrent ? archive.doubt : "does not answer").map { "\(url) \($0)" }
+    }
+
     // MARK: Who has answered
 
     /// The other members of its own cluster.
@@ -95,7 +106,7 @@ struct Evidence: Sendable {
         features.isWaking = !activity.isAwake
         features.copy = own.copy
         features.needsAdministrator = own.node.hasUsers && !(settings.isAutomatic && settings.hasPeerListener)
-        features.sources = settings.archive == nil ? .directory : .archive
+        features.sources = isArchiveCurrent && archive.doubt == nil ? .archive : .directory
     }
 
     func hello(to peer: MemberID) -> Hello {
@@ -151,7 +162,9 @@ struct Evidence: Sendable {
     mutating func greeted(by caller: Hello, callsBack: (Hello, Evidence) -> Bool) {
         let isFellow = caller.cluster == cluster && caller.from != own.id
         if isFellow, caller.features.isWaking { restartSeenUntil = now + Self.callersKept }
-        if let name = own.configuration[caller.from]?.name { callers = callers.filter { $0.name != name } + [(name, now)] }
+        if caller.from != own.id, let name = own.configuration[caller.from]?.name {
+            callers = callers.filter { $0.name != name } + [(name, now)]
+        }
         if caller.cluster != cluster, caller.continues(cluster) { roster.hurry(caller.name, nowIn: caller.cluster) }
         guard caller.cluster != 0, owner == nil || caller.features.owner == owner else { return }
         guard Configuration.isName(caller.name), HostPort(caller.address) != nil, !caller.sharesAddress(with: own.hello) else { return }

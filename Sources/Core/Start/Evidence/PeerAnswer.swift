@@ -22,6 +22,7 @@ struct PeerAnswer: Sendable {
     var configuration: Configuration { hello.configuration?.configuration ?? Configuration(members: []) }
     var configurationIndex: Index { hello.configuration?.index ?? 0 }
     var isRemoved: Bool { configuration.removed.contains(hello.from) && configurationIndex <= hello.succession.through }
+    var hasArchive: Bool { hello.archive?.url.isEmpty == false }
     var isHeld: Bool { record?.hold != nil }
     var isAwakeAndLed: Bool { isLed && !hello.features.isWaking }
     var hasRemovedReceiver: Bool { isLed && hello.isReceiverRemoved }

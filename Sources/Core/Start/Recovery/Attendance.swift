@@ -10,16 +10,19 @@ struct Attendance {
     private(set) var absent: [String] = []
     /// Those that are there need no help to elect a leader.
     private(set) var canElect = false
+    let quorum: Int
 
     init(_ evidence: Evidence) {
         let own = evidence.own
         let fellows = evidence.fellows
+        let answers = evidence.relevantAnswers
         let counted = fellows.filter { !$0.isRemoved && (evidence.dispute(with: $0) == nil || $0.isLed) }
         let newest = counted.filter { $0.configurationIndex > own.configurationIndex }.max { $0.configurationIndex < $1.configurationIndex }
         let configuration = newest?.configuration ?? own.configuration
+        quorum = configuration.quorum
         for voter in configuration.members.sorted(by: { $0.name < $1.name }) where voter.isVoter && voter.id != own.id {
             if evidence.roster.contacts.contains(where: { $0.name == voter.name && $0.failure?.cause == .repairing }) { continue }
-            let isAccountedFor = evidence.roster.answers.contains { answer in
+            let isAccountedFor = answers.contains { answer in
                 answer.hello.from == voter.id ? answer.cluster != 0 || answer.belongs(to: own.cluster) : answer.hello.name == voter.name
             }
             if !isAccountedFor { silent.append(voter.name) }
@@ -34,6 +37,6 @@ struct Attendance {
         // A member that knows of committed entries votes only for a log that has them.
         let longest = voters.map(\.state.end.index).max() ?? 0
         let isKnownToVoter = longest >= newest?.configurationIndex ?? own.configurationIndex
-        canElect = isKnownToVoter && voters.count { $0.state.committed <= longest } >= configuration.quorum
+        canElect = isKnownToVoter && voters.count { $0.state.committed <= longest } >= quorum
     }
 }

@@ -26,6 +26,9 @@ struct Obstacle {
         self.init(.held, "this member is held: \(reason)")
     }
 
+    /// Ends the advice to remove or replace a member, which takes a quorum.
+    static let withoutQuorum = "If the cluster has lost its quorum, follow the remedy in 'swiftwater status' instead"
+
     static func removal(from cluster: ClusterID) -> Obstacle {
         Obstacle(.removed, "this member was removed, and keeps its data until cluster \(cluster) has a leader again")
     }
@@ -66,16 +69,19 @@ extension Evidence {
             return busy.failure?.cause == .repairing ? "is repairing its disk" : "is loading its data"
         }
         if let refusal = contacts.compactMap(\.failure).first(where: \.isOfTLS) { return "refuses TLS (\(refusal.reason))" }
-        if contacts.contains(where: { $0.hello != nil }) { return "has another data directory" }
         if uncallable.contains(voter.name) { return "runs, but cannot be called" }
+        if let other = contacts.compactMap(\.hello).first {
+            guard other.name != voter.name else { return "has another data directory" }
+            return "has lost its address to '\(other.name.abridged)', which is not in this cluster"
+        }
         return settings.lists(voter.name) ? "cannot be reached" : "is not in the list of members"
     }
 
-    /// The voters that have not answered, and at whose addresses other members have. They may well be running.
+    /// The voters that have not answered, and at whose addresses other members of the cluster have. They may well be running.
     var misdirections: [String] {
         let found = fellows.map(\.hello.from)
         return own.voters.filter { $0.id != own.id && !found.contains($0.id) }.compactMap { voter in
-            let answers = roster.answers.filter { $0.name == voter.name }
+            let answers = relevantAnswers.filter { $0.name == voter.name }
             let isWrong = answers.allSatisfy { $0.hello.name != voter.name && $0.hello.from != voter.id }
             return isWrong ? answers.first.map { "'\($0.hello.name.abridged)' answers at the address of \(voter.name)" } : nil
         }
@@ -84,7 +90,9 @@ extension Evidence {
     /// The members that have just greeted this one, and so are running, but do not answer its calls.
     var uncallable: [String] {
         callers.filter { caller in
-            now < caller.at + limits.leaderless && roster.contacts.allSatisfy { $0.name != caller.name || $0.hello == nil && !$0.isBusy }
+            let isHeard =
+                roster.contacts.contains { $0.name == caller.name && $0.isBusy } || relevantAnswers.contains { $0.name == caller.name }
+            return now < caller.at + limits.leaderless && !isHeard
         }.map(\.name)
     }
 

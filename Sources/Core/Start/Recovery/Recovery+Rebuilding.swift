@@ -33,12 +33,15 @@ extension Recovery {
         var facts = [timeline?.description ?? "directory", "\(rival ?? 0)", "\(better?.end.term ?? 0) \(better?.end.index ?? 0)"]
         facts += ["\(holder.hold?.forkMs ?? 0)"] + archived.map { "\($0.cluster) \($0.end)" }
         let prefix = Remedy.Rebuild.prefix(for: holder.id, of: cluster, endingAt: holder.state.end)
-        let isArchiveUnread = settings.archive != nil && !evidence.archive.isReadable
+        // A rival that can hold this member could hold the rebuilt cluster too.
+        let competitors = evidence.rivals.filter { !evidence.isBystander($0) && (settings.isAutomatic || $0.cluster == rival) }
+        let unusable = better == nil ? nil : "\(settings.archive ?? "") cannot be restored here"
         return Remedy.Rebuild(
-            member: holder.name, code: prefix + RecoveryChoice.code("", for: facts).suffix(6), timeline: timeline,
+            member: holder.name, code: prefix + RecoveryChoice.code("", for: facts).suffix(Remedy.Rebuild.factDigits), timeline: timeline,
             copy: timeline == nil ? holder.state : better ?? holder.state, isDamaged: holder.isDamaged, needsUpgrade: holder.sources == nil,
             givenUp: archived.map(\.cluster).filter { $0 != rival } + (rival.map { [$0] } ?? []),
-            passesOverArchive: timeline == nil && (better != nil || isArchiveUnread))
+            archiveDoubt: timeline == nil ? evidence.archiveDoubt ?? unusable : nil, unheard: refusing,
+            toStop: Set(competitors.filter { !$0.isHeld && !evidence.isRelative($0) }.map(\.name)).sorted())
     }
 
     /// The descendants in the archive that have taken writes, and that this cluster has not outlived. The oldest comes first.
@@ -58,21 +61,23 @@ extension Recovery {
         let pause = pause
         if case .busy(let names) = pause { return .wait("the rebuild waits for \(names.joined(separator: ", ")) to read its data") }
         let offer = pause == nil ? rebuilds.first { $0.code == settings.choice.code } : nil
-        let awaited = attendance.silent + (settings.archive != nil && !evidence.archive.isReadable ? ["the archive"] : [])
+        let awaited = attendance.silent + (evidence.archiveDoubt == nil ? [] : ["the archive"])
         let patience = settings.limits.rebuildPatience
         if evidence.now < evidence.outset.at + patience, !awaited.isEmpty || offer == nil {
             let text = "the rebuild waits up to \(patience.milliseconds / 1_000) s for \(awaited.joined(separator: ", "))"
             return .wait(awaited.isEmpty ? nil : "\(text). To prevent it, start a quorum, or stop this member")
         }
         return offer.map(RebuildOutlook.proceed)
-            ?? .cancel(because: "the members or copies within reach have changed since the code was offered")
+            ?? .cancel(because: "it is not on offer. It is mistyped, or the members or copies within reach have changed")
     }
 }
 
 extension Evidence {
     /// The code was made for this member, and for its data as it is now.
     var isAskedToRebuild: Bool {
-        !hasPassed && settings.choice.code?.hasPrefix(Remedy.Rebuild.prefix(for: own.id, of: cluster, endingAt: own.copy.end)) == true
+        guard !hasPassed, let code = settings.choice.code else { return false }
+        let prefix = Remedy.Rebuild.prefix(for: own.id, of: cluster, endingAt: own.copy.end)
+        return code.hasPrefix(prefix) && code.count == prefix.count + Remedy.Rebuild.factDigits
     }
 
     /// A held member's log never grows. Once the other cluster has been seen working, a change of the hold makes the code stale instead.

@@ -1,10 +1,13 @@
 import Archive
-import Base
+@_spi(Sabotage) import Base
 import Consensus
 import Node
 
 /// Derives the remedies from the evidence. Members that see the same offer the same codes.
 struct Recovery {
+    /// A clock may be this far behind the data without being called wrong.
+    private static let clockToleranceMs: UInt64 = 5_000
+
     let evidence: Evidence
     let hasAskedEnough: Bool
     /// The member's own repair may still succeed.
@@ -16,30 +19,48 @@ struct Recovery {
     var settings: StartSettings { evidence.settings }
 
     var remedies: [Remedy] {
-        guard !own.isLed else { return remediesWhileServing }
+        guard !own.isLed else { return invitations + promotions }
         let hold = evidence.record.hold
         guard hold != nil && hasAskedEnough || evidence.isLeaderless else { return [] }
-        if let leader = evidence.ledSuccessor ?? (hold == nil ? nil : evidence.ledRival) { return [.follow(evidence.joining(leader))] }
+        if let leader = evidence.ledSuccessor ?? chosenRival { return [.follow(evidence.joining(leader))] }
         if let code = evidence.replacingCode { return [.unset(code)] }
         let attendance = Attendance(evidence)
         let absent = attendance.absent
-        let starting = absent.isEmpty ? [] : [Remedy.start(absent, areListed: absent.allSatisfy(settings.lists))]
+        let areListed = absent.allSatisfy { settings.lists($0) || !attendance.silent.contains($0) }
+        let starting = absent.isEmpty ? [] : [Remedy.start(absent, areListed: areListed)]
         if let leader = evidence.fellows.first(where: \.isLed) {
             if hold?.cause == .diverged { return [.follow(evidence.joining(leader))] }
             return settings.isAutomatic ? starting : []
         }
         if let pause { return [.wait(pause)] }
-        guard !attendance.canElect, isInformed else { return starting }
-        return starting + waysOut + (evidence.ledRival.map { [.follow(evidence.joining($0))] } ?? [])
+        let harmless = (refusing.isEmpty ? [] : [Remedy.wait(.certificates(refusing))]) + starting
+        guard !attendance.canElect, isInformed else { return harmless }
+        return harmless + waysOut + (evidence.ledRival.map { [.follow(evidence.joining($0))] } ?? [])
+    }
+
+    /// The serving cluster that a held member should join. An unrelated one takes the operator's code, since this may be the last copy.
+    private var chosenRival: PeerAnswer? {
+        guard evidence.record.hold != nil else { return nil }
+        return evidence.rivals.first { rival in
+            rival.isLed && (evidence.isRelative(rival) || evidence.replacingCode.map { rival.hello.continues($0.cluster) } == true)
+        }
     }
 
     private var waysOut: [Remedy] {
-        if settings.archive == nil, let reader = evidence.fellows.first(where: { $0.hello.features.sources == .archive }) {
-            return [.wait(.archiveReader(reader.name))]
-        }
+        if let reader = archiveReader { return [.wait(.archiveReader(reader.name))] }
         guard let best = rebuilds.first else { return [.restore(archived: nil)] }
-        let restoring = archivedSuccessors.last.map { [Remedy.restore(archived: $0.cluster)] } ?? []
-        return restoring + (hasRebuildFailed ? rebuilds : [best]).map(Remedy.rebuild)
+        var before: [Remedy] = []
+        if let successor = archivedSuccessors.last { before.append(.restore(archived: successor.cluster)) }
+        let dataMs = evidence.latestDataMs
+        if dataMs > evidence.wallMs + Self.clockToleranceMs { before.append(.correctClock(of: own.name, dataMs: dataMs)) }
+        return before + (hasRebuildFailed ? rebuilds : [best]).map(Remedy.rebuild)
+    }
+
+    /// A fellow that knows more of the archive than this member. One of 0.5.0 claims to read it even if it cannot.
+    private var archiveReader: PeerAnswer? {
+        let readers = evidence.fellows.filter { $0.hello.features.sources == .archive }
+        guard settings.archive != nil else { return readers.first ?? evidence.fellows.first(where: \.hasArchive) }
+        return evidence.archiveDoubt == nil ? nil : readers.first(where: \.hasArchive)
     }
 
     /// It has asked every member and the archive since the cluster last had a leader.
@@ -57,17 +78,25 @@ struct Recovery {
         return evidence.roster.haveExpectedCallsEnded && !missesBest && (knowsArchive || evidence.now >= lastLedAt + patience)
     }
 
-    /// Why the best copy is not known yet.
-    var pause: Remedy.Pause? {
+    /// The contacts of the members that have not answered.
+    private var unanswered: [Roster.Contact] {
         let found = evidence.fellows.map(\.hello.name)
-        let unanswered = evidence.roster.contacts.filter { !found.contains($0.name) && own.configuration[name: $0.name] != nil }
+        return evidence.roster.contacts.filter { !found.contains($0.name) && own.configuration[name: $0.name] != nil }
+    }
+
+    /// At these members' addresses TLS fails. It may be a stranger, or the member itself after a change of the certificate authority.
+    var refusing: [String] { Set(unanswered.filter { $0.failure?.isOfTLS == true }.map(\.name)).sorted() }
+
+    /// Why no rebuild is offered yet.
+    var pause: Remedy.Pause? {
         let busy = unanswered.filter { contact in
             guard let answer = contact.busyAnswer else { return contact.isBusy }
             return answer.cluster == cluster && answer.hello.features.busy != .damaged
         }
-        let refusing = unanswered.filter { $0.failure?.isOfTLS == true }
         if let first = successors.first { return .successor(first.cluster, successors.filter { $0.cluster == first.cluster }.map(\.name)) }
-        if !refusing.isEmpty { return .certificates(refusing.map(\.name)) }
+        // Those members alone may be serving.
+        let refusingVoters = refusing.count { own.configuration[name: $0]?.standing != .learner }
+        if refusingVoters > 0, refusingVoters >= Attendance(evidence).quorum { return .certificates(refusing) }
         if !evidence.misdirections.isEmpty || !evidence.uncallable.isEmpty { return .addresses }
         return busy.isEmpty && !isRepairing ? nil : .busy((isRepairing ? [own.name] : []) + busy.map(\.name))
     }
@@ -81,7 +110,7 @@ struct Recovery {
     }
 
     /// Beside a rival that serves too, the operator chooses.
-    private var remediesWhileServing: [Remedy] {
+    private var invitations: [Remedy] {
         let lineage = evidence.record.lineage
         let rivals = evidence.rivals.filter { !evidence.isBystander($0) }
         guard let rival = rivals.first(where: \.isLed) ?? rivals.first else {
@@ -89,10 +118,22 @@ struct Recovery {
             return [.follow(Remedy.Follow(evidence.hello(to: 0), replacing: parent, by: [], settings))]
         }
         let members = rivals.filter { $0.cluster == rival.cluster }.map(\.hello)
+        // Its members may have the last copy of their data, and know best what else can be done.
+        guard rival.isLed || evidence.isRelative(rival) else { return [.wait(.unrelated(rival.cluster, members.map(\.name)))] }
         let isLeftBehind = !rival.isLed && lineage.forkMs(from: rival.cluster).map { $0 > rival.record?.activeMs ?? 0 } == true
         let replaced = isLeftBehind ? lineage.ancestors[0].cluster : rival.cluster
         var invitation = Remedy.Follow(evidence.hello(to: 0), replacing: replaced, by: members, settings)
         invitation.losesWrites = !isLeftBehind
+        invitation.isRelative = evidence.isRelative(rival)
         return [.follow(invitation)] + (rival.isLed ? [.follow(evidence.joining(rival))] : [])
+    }
+
+    /// Learners follow a rebuild as learners, so a recovered cluster may be left with too few voters to lose one.
+    private var promotions: [Remedy] {
+        guard !evidence.record.lineage.ancestors.isEmpty, settings.limits.sabotage != .promotionsUnsaid else { return [] }
+        let members = own.configuration.members
+        let learners = members.filter { $0.standing == .learner }.map(\.name).sorted()
+        let lacking = 3 - (members.count - learners.count)
+        return lacking > 0 && learners.count >= lacking ? [.promote(Array(learners.prefix(lacking)))] : []
     }
 }

@@ -5,15 +5,20 @@ import Health
 
 // No remedy may contain a phrase of `Logger+Verdicts`, on which installers erase the volume, or advise deleting data.
 extension [Remedy] {
-    func steps(_ settings: StartSettings) -> [Diagnosis.Step] {
-        indices.map { self[$0].step(text: self[$0].text(after: $0 == 0 ? nil : self[$0 - 1], settings) ?? "") }
+    /// `isBlocked`: the member does not serve.
+    func steps(_ settings: StartSettings, isBlocked: Bool) -> [Diagnosis.Step] {
+        let steps = indices.map { self[$0].step(text: self[$0].text(after: self[..<$0], settings) ?? "") }
+        guard let given = settings.choice.code, !given.isEmpty, !steps.contains(where: { $0.codes.contains(given) }) else { return steps }
+        // A rebuild code stays in shared settings after it has done its work.
+        let isDue = steps.contains { !$0.codes.isEmpty && ($0.kind != .follow || isBlocked && !given.hasPrefix("rebuild-")) }
+        return steps + (isDue ? [Diagnosis.Step(.other, text: "The recovery choice that is set, \(given.abridged), is not on offer.")] : [])
     }
 }
 
 extension Remedy {
     fileprivate func step(text: String) -> Diagnosis.Step {
         switch self {
-        case .wait: .init(.wait, text: text)
+        case .wait, .correctClock: .init(.wait, text: text)
         case .start(let names, _): .init(.start, members: names, text: text)
         case .rebuild(let rebuild): .init(.rebuild, members: [rebuild.member], codes: [rebuild.code], text: text)
         case .follow(let follow): .init(.follow, members: follow.members, codes: ["\(follow.code)"], replaced: follow.replaced, text: text)
@@ -25,20 +30,23 @@ extension Remedy {
         }
     }
 
-    fileprivate func text(after previous: Remedy?, _ settings: StartSettings) -> String? {
+    fileprivate func text(after earlier: ArraySlice<Remedy>, _ settings: StartSettings) -> String? {
         switch self {
         case .wait(let pause): return pause.text
         case .start(let names, let areListed):
             let listing = settings.choice.deployment == .chart ? " First raise replicaCount." : " First add them to the list of members."
             return "Start \(names.joined(separator: ", ")) with the same data, which loses nothing.\(areListed ? "" : listing)"
+        case .correctClock(let name, let dataMs):
+            return
+                "The clock of \(name) is behind the cluster's last write, of \(WallTime.text(dataMs)). If it is wrong, correct it first, "
+                + "or old members may serve beside the rebuilt cluster."
         case .rebuild(let rebuild):
-            let condition =
-                switch previous {
-                case .start: "If that data is lost for good, stop any of those members that still run, and then"
-                case .rebuild: "To go on without the archive,"
-                default: "To go on with this cluster's data,"
-                }
-            return rebuild.text(if: condition, settings)
+            if case .rebuild? = earlier.last { return rebuild.text(if: "To go on without the archive,", settings) }
+            guard case .start(let names, _)? = earlier.first(where: { $0.step(text: "").kind == .start }) else {
+                return rebuild.text(if: "To go on with this cluster's data,", settings)
+            }
+            let lost = if case .start? = earlier.last { "that data" } else { "the data of \(names.listed)" }
+            return rebuild.text(if: "If \(lost) is lost for good, stop any of those members that still run, and then", settings)
         case .follow(let follow): return follow.text(settings)
         case .unset(let code):
             let setting = settings.choice.deployment == .chart ? "recoveryChoice" : "the recovery choice"
@@ -74,19 +82,28 @@ extension Remedy.Pause {
         case .addresses: "Check DNS, the members' addresses and the network."
         case .successor(let cluster, let names):
             "Recover cluster \(cluster) first: see the status of \(names.joined(separator: ", ")). To keep this data instead, stop those."
-        case .archiveReader(let name): "See the status of \(name), which can read the archive."
+        case .archiveReader(let name): "See the status of \(name), which has access to the archive."
+        case .unrelated(let cluster, let names):
+            "Cluster \(cluster) is unrelated to this one, and has no leader: see the status of \(names.joined(separator: ", "))."
         }
     }
 }
 
 extension Remedy.Rebuild {
+    /// A sentence for each place that may have a better copy.
+    var doubts: [String] {
+        let archive = archiveDoubt.map { ["The archive \($0). It may hold more: mount or repair it first, if you can."] } ?? []
+        return archive + (unheard.isEmpty ? [] : ["TLS fails with \(unheard.listed), which may hold more."])
+    }
+
     fileprivate func text(if condition: String, _ settings: StartSettings) -> String {
         let source = timeline != nil ? "the archive" : isDamaged ? "the readable part of \(member)'s" : "\(member)'s"
         let upgrade = needsUpgrade ? " upgrade \(member) to this version, and" : ""
-        let caveat = passesOverArchive ? " The archive cannot be used, and may have more." : ""
+        let stopping = toStop.isEmpty ? "" : " keep the other cluster's \(toStop.listed) stopped, and"
+        let caveat = doubts.map { " \($0)" }.joined()
         let losses = ["any later writes"] + givenUp.map { "the writes of cluster \($0)" }
         return """
-            \(condition)\(upgrade) \(settings.choice.step(setting: code, on: [member])). The best copy is \(source): \
+            \(condition)\(stopping)\(upgrade) \(settings.choice.step(setting: code, on: [member])). The best copy is \(source): \
             it has \(copy.text).\(caveat) The rebuilt cluster lacks \(losses.joined(separator: ", and ")). History, sessions and \
             tokens end, and leases restart. No file is erased.
             """
@@ -99,7 +116,11 @@ extension Remedy.Follow {
         let step = settings.choice.step(setting: "\(code)", on: members)
         let loss = losesWrites ? ", with any writes that the other cluster lacks" : ""
         let commands = admissions.map { "'swiftwater add-server \($0)'" }.joined(separator: " and ")
-        return "To join cluster \(code.cluster), \(removals)\(step). Any data is set aside in removed-ID\(loss)."
+        let effect =
+            isRelative
+            ? "Any data is set aside in removed-ID\(loss)."
+            : "That cluster is unrelated, so its data replaces all of theirs, which is set aside in removed-ID."
+        return "To join cluster \(code.cluster), \(removals)\(step). \(effect)"
             + (admissions.isEmpty ? "" : " Then an administrator must run \(commands).")
     }
 }

@@ -9,6 +9,8 @@ public enum Remedy: Sendable, Equatable {
     case wait(Pause)
     /// Start these voters with their data. Under `--bootstrap auto`, some may also be missing from the list of members.
     case start([String], areListed: Bool)
+    /// This member's clock is behind its cluster's data, so a rebuild would be dated too early.
+    case correctClock(of: String, dataMs: UInt64)
     case rebuild(Rebuild)
     case follow(Follow)
     /// This code is set, and its cluster does not answer: start that cluster, or remove the code.
@@ -22,18 +24,20 @@ public enum Remedy: Sendable, Equatable {
     /// Make these learners voters, so that the recovered cluster can lose a member.
     case promote([String])
 
-    /// Why no code is offered yet.
+    /// What to clear up before any code is used.
     public enum Pause: Sendable, Equatable {
         /// These members are loading or repairing their data.
         case busy([String])
-        /// TLS fails with these members, so they are running.
+        /// TLS fails with these members, so they may be running.
         case certificates([String])
         /// Some members cannot be called at their addresses, and may be running.
         case addresses
         /// These members belong to a cluster that has continued this one, and has no leader.
         case successor(ClusterID, [String])
-        /// This member can read the archive, so it knows the best copy.
+        /// This member has access to the archive, which may have the best copy.
         case archiveReader(String)
+        /// These members belong to an unrelated cluster that has no leader.
+        case unrelated(ClusterID, [String])
     }
 
     /// One member begins a new cluster with the best copy.
@@ -47,8 +51,12 @@ public enum Remedy: Sendable, Equatable {
         let needsUpgrade: Bool
         /// The clusters that have continued this one, and have taken writes.
         let givenUp: [ClusterID]
-        /// The archive may have more, but cannot be used.
-        public let passesOverArchive: Bool
+        /// Why the archive is not used, although it may hold more.
+        public let archiveDoubt: String?
+        /// TLS fails with these members, which may hold more.
+        public let unheard: [String]
+        /// These members of an unrelated cluster must be stopped first.
+        public let toStop: [String]
     }
 
     /// Members set their data aside, and join another cluster.
@@ -64,10 +72,15 @@ public enum Remedy: Sendable, Equatable {
         var admissions: [String] = []
         /// They have writes that the other cluster lacks.
         var losesWrites = false
+        /// False if the two clusters have no history in common.
+        public var isRelative = true
     }
 }
 
 extension Remedy.Rebuild {
+    /// The end of a code, which covers the source and what is given up.
+    static let factDigits = 6
+
     /// The start of every rebuild code for this state of a member's data. A member thus knows at once that a code is stale, or another's.
     static func prefix(for member: MemberID, of cluster: ClusterID, endingAt end: LogPosition) -> String {
         String(RecoveryChoice.code("rebuild", for: ["\(cluster) \(member) \(end.term) \(end.index)"]).dropLast(4))
@@ -87,7 +100,8 @@ extension Remedy.Follow {
         let known = host.configuration?.configuration.members.map(\.name) ?? []
         let expected = isAutomatic ? settings.founders.map(\.name) + known : []
         admissions = followers.filter { !expected.contains($0.name) }.map { follower in
-            let isLearner = follower.configuration?.configuration[follower.from]?.standing == .learner
+            let standing = follower.configuration?.configuration[follower.from]?.standing
+            let isLearner = standing.map { $0 == .learner } ?? follower.features.role?.isLearner ?? false
             return "\(isLearner ? "--learner " : "")\(follower.name) \(follower.address)"
         }
         if followers.isEmpty, !isAutomatic { admissions = ["NAME PEER-ADDRESS"] }

@@ -30,6 +30,7 @@ extension Start {
 
     private mutating func draft(_ offer: Remedy.Rebuild, _ evidence: Evidence) {
         report(.warning("rebuilding the cluster from \(offer.timeline.map { "timeline \($0) of the archive" } ?? "this member's data")"))
+        for doubt in offer.doubts { report(.warning(doubt)) }
         let own = evidence.own
         let base = RestoredCluster.base(behind: max(offer.copy.end.index, offer.copy.committed), nowMs: wallMs)
         let cluster = ClusterID(max(dice.next(), 1))
@@ -51,7 +52,9 @@ extension Start {
     }
 
     private mutating func rebuiltRecord(_ cluster: ClusterID, after base: Index, _ offer: Remedy.Rebuild, _ old: Evidence) -> StartRecord {
-        var record = successor(of: old.record, after: base, as: cluster)
+        // No copy has grown since the start, or a leader would have cancelled the rebuild.
+        let dataMs = old.latestDataMs + (now - old.outset.at).milliseconds
+        var record = successor(of: old.record, after: base, dataMs: dataMs, as: cluster)
         record.lineage.replace(offer.givenUp)
         // The operator has chosen this cluster, so it holds the old members from the start, and not only after a client's write.
         record.lineage.note(writeAt: base.next)

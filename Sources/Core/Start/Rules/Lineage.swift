@@ -60,10 +60,27 @@ extension Evidence {
         return cluster.successor(among: answers, quorum: own.configuration.quorum)
     }
 
-    /// A member of an unrelated cluster that answers in the place of another name. It shows only that an address has changed hands.
+    /// One of the two clusters descends from the other, or both from a third. Equal names show nothing, since many clusters have n1 to n3.
+    func isRelative(_ stranger: PeerAnswer) -> Bool {
+        let ownLine = [cluster] + record.lineage.ancestors.map(\.cluster)
+        let otherLine = [stranger.cluster] + (stranger.record?.lineage.ancestors.map(\.cluster) ?? [])
+        return stranger.hello.isReceiverRemoved || ownLine.contains(where: otherLine.contains)
+    }
+
+    /// A member of an unrelated cluster that has another name for its own address, or for this member's. It shows only that an address
+    /// has changed hands.
     func isBystander(_ stranger: PeerAnswer) -> Bool {
-        let isRelated = stranger.forkMs(from: cluster) != nil || record.lineage.forkMs(from: stranger.cluster) != nil
-        return stranger.hello.name != stranger.name && !isRelated
+        let knowsThisName = stranger.configuration[name: own.name].map(own.hello.sharesAddress) ?? false
+        return !(stranger.isExpected ? stranger.hello.name == stranger.name : knowsThisName) && !isRelative(stranger)
+    }
+
+    /// The answers without those of bystanders, and of empty members with unknown names.
+    var relevantAnswers: [PeerAnswer] {
+        roster.answers.filter { answer in
+            if answer.belongs(to: cluster) { return true }
+            return answer.cluster == 0
+                ? answer.hello.name == answer.name || own.configuration[name: answer.hello.name] != nil : !isBystander(answer)
+        }
     }
 
     var ledSuccessor: PeerAnswer? { rivals.first { $0.isLed && $0.forkMs(from: cluster) != nil } }
@@ -118,6 +135,7 @@ extension Evidence {
         let replaced = losesWrites || own.isLed ? cluster : witness.record?.lineage.ancestors.first?.cluster ?? cluster
         var follow = Remedy.Follow(witness.hello, replacing: replaced, fork: fork, by: [own.hello] + others, settings)
         follow.losesWrites = losesWrites
+        follow.isRelative = witness.cluster == cluster || isRelative(witness)
         return follow
     }
 }

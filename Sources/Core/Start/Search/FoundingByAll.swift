@@ -61,7 +61,8 @@ struct FoundingByAll: FoundingRule {
                         the cluster knows '\(identity.name)' as member \(bound.id), but this data directory belongs to \
                         member \(identity.member): its disk was lost or replaced. It must not vote under the old \
                         name. Start it with its old data directory; or, to replace the lost member, remove \
-                        '\(identity.name)' from the cluster and add it again under a new name with an empty directory
+                        '\(identity.name)' from the cluster and add it again under a new name with an empty directory. \
+                        \(Obstacle.withoutQuorum)
                         """))
             }
         }
@@ -122,7 +123,7 @@ extension ClusterSearch {
                 the cluster knows '\(identity.name)' as member \(bound.id), but this data directory belongs to member \
                 \(identity.member). If that member was removed just now, \(hello.name) has not heard of it yet: try again. \
                 Otherwise join under a new name, with an empty data directory; if that member's disk is lost, then replace it: \
-                swiftwater replace-server \(identity.name) ADDRESS-OF-THE-NEW-ONE
+                swiftwater replace-server \(identity.name) ADDRESS-OF-THE-NEW-ONE. \(Obstacle.withoutQuorum)
                 """))
     }
 }

@@ -101,7 +101,7 @@ extension ClusterSearch {
                 """
                 member \(String(bound.listedID.rawValue, radix: 16)) has already been bootstrapped, as '\(bound.name)' at \
                 \(bound.endpoint), with another data directory. Start it with that directory; if that is lost, remove the member and add \
-                it again
+                it again. \(Obstacle.withoutQuorum)
                 """)
         }
         guard let reservation = cluster.reservations(for: own).first else {
