@@ -24,8 +24,7 @@ struct RecoveryCodeTests {
         scene.entries = [.command, .command]
         scene.lasting = 4
         arrange(&scene)
-        _ = try scene.outcome()
-        scene.settings.choice.code = Advice.codes(in: scene.obstacle).first
+        try scene.takeFirstCode()
         return scene
     }
 
@@ -49,7 +48,7 @@ struct RecoveryCodeTests {
         let changes: [(inout StartScene) -> Void] = [
             { for number in 2...4 { addFellow(number, through: 2, to: &$0) } }, { $0.add([2], in: 1, of: Array(1...5)) },
             { $0.add([2], in: 2, of: [2], telling: StartScene.rival()) }, { addFellow(2, through: 3, to: &$0) },
-            { addFellow(2, through: 3, to: &$0, busy: .damaged) }, { $0.refusing = [2] },
+            { addFellow(2, through: 3, to: &$0, busy: .damaged) }, { $0.refusing = [2, 3, 4] },
         ]
         for change in changes {
             var early = try scene(form, mode)
@@ -88,7 +87,7 @@ struct RecoveryCodeTests {
         func remedies(_ arrange: (inout StartScene) -> Void) throws -> [Remedy] { try scene(.intact, mode, arrange).remedies }
         #expect(try remedies { $0.failures = [2: .starting] } == [.wait(.busy(["n2"]))])
         #expect(try remedies { addFellow(2, through: 1, to: &$0, busy: .repairing) } == [.wait(.busy(["n2"]))])
-        #expect(try remedies { $0.refusing = [2, 3] } == [.wait(.certificates(["n2", "n3"]))])
+        #expect(try remedies { $0.refusing = [2, 3, 4] } == [.wait(.certificates(["n2", "n3", "n4"]))])
         #expect(
             try remedies { $0.add([2], in: 1, of: Array(1...5), .leaderless) { $0.features.sources = .archive } }.last
                 == .wait(.archiveReader("n2")))
@@ -113,7 +112,7 @@ struct RecoveryCodeTests {
         scene.draftFailure = "the download has failed"
         scene.lasting = 30
         #expect(try scene.outcome() == "run" && scene.obstacle.contains("the download has failed"), "\(scene.obstacle)")
-        let codes = Advice.codes(in: scene.obstacle)
+        let codes = scene.codes
         #expect(codes.count == 2 && codes.first == scene.settings.choice.code)
         scene.settings.choice.code = codes.last
         scene.draftFailure = nil
@@ -173,12 +172,9 @@ struct RecoveryCodeTests {
         #expect(try scene.outcome() == "run")
     }
 
-    @Test("Advice and codes survive their text")
+    @Test("A follow code survives its text")
     func text() {
         let code = FollowCode(ClusterID(.max), replacing: 1)
-        let advice = Advice(for: 5, "Run: --recovery-choice=\(code), or rebuild-0123456789ab. See removed-ID.")
         #expect(FollowCode("\(code)") == code && FollowCode("\(code)0") == nil && !code.replaces(2))
-        #expect(advice.codes == ["\(code)", "rebuild-0123456789ab"])
-        #expect(Advice.split(advice.appended(to: "no leader")) == ("no leader", advice) && Advice.split("no leader").advice == nil)
     }
 }

@@ -1,6 +1,7 @@
 @testable import Archive
 import Base
 import Consensus
+import Health
 @testable import Start
 import Testing
 
@@ -25,8 +26,6 @@ struct RecoveryRulesTests {
     }
 
     private func archive(through index: Index) -> Relatives { StartScene.archive(through: index) }
-
-    private func code(in text: String) -> String? { Advice.codes(in: text).first { $0.hasPrefix("force-") } }
 
     @Test("A member is held when one of its voters was forced, unless its cluster has a leader or later writes", arguments: forms, modes)
     func forcedVoter(form: DataSummary.Form, mode: BootstrapMode) throws {
@@ -76,42 +75,38 @@ struct RecoveryRulesTests {
         #expect(try scene.outcome() == (mode == .auto ? "run" : elsewhere))
     }
 
-    @Test("--force-new-cluster-on does nothing beside a quorum, even one that is repairing or converting", arguments: forms, modes)
-    func forceBesideQuorum(form: DataSummary.Form, mode: BootstrapMode) throws {
-        let files = EtcdCopy(member: 2, end: .start, committed: 0, stage: .used, voters: [1, 2, 3])
-        let peers: [(inout StartScene) -> Void] = [
-            { $0.add([2], in: 1, of: [1, 2, 3], .leaderless) }, { $0.failures = [2: .repairing] },
-            { $0.add([2], in: 0, of: [], nil) { $0.features.conversion = ConversionClaim(.holds(files), in: 1) } },
-        ]
-        for peer in peers {
-            var scene = scene(form, mode, peer)
-            scene.settings.force = .ifQuorumIsLost
-            #expect(try scene.outcome() == "run" && scene.notes.contains { "\($0)".contains("ignoring --force-new-cluster-on") })
-        }
+    @Test("A rebuild does nothing beside a quorum, nor while a voter repairs its data", arguments: forms, modes)
+    func rebuildBesideQuorum(form: DataSummary.Form, mode: BootstrapMode) throws {
+        var scene = scene(form, mode) { $0.lasting = 4 }
+        try scene.takeFirstCode()
+        scene.add([2, 3], in: 1, of: [1, 2, 3], .leaderless) { $0.features.copy = copy(through: 2) }
+        #expect(try scene.outcome() == "run" && scene.notes.contains { "\($0)".contains("a quorum of the cluster answers") })
+        scene.answers = [:]
+        scene.failures = [2: .repairing]
+        #expect(try scene.outcome() == "wait")
     }
 
-    @Test("It passes over a better copy only with the printed code, which lapses when that copy grows", arguments: forms, modes)
-    func forceBesideBetterCopy(form: DataSummary.Form, mode: BootstrapMode) throws {
-        let holders: [(name: String, give: (inout StartScene, Index) -> Void)] = [
+    @Test("A rebuild never passes over a better copy, and its code lapses when that copy grows", arguments: forms, modes)
+    func rebuildBesideBetterCopy(form: DataSummary.Form, mode: BootstrapMode) throws {
+        let holders: [(text: String, give: (inout StartScene, Index) -> Void)] = [
             (
-                "n2 has revision 103",
+                "n2's: it has revision 103",
                 { scene, end in scene.add([2], in: 1, of: [1, 2, 3, 4, 5], .leaderless) { $0.features.copy = copy(through: end) } }
             ),
-            ("n2 has entry 3", { scene, end in scene.add([2], in: 1, of: [1, 2, 3, 4, 5], .leaderless) { $0.succession.through = end } }),
-            ("the archive has revision 203", { ($0.settings.archive, $0.archived) = ("url", archive(through: $1)) }),
+            ("the archive: it has revision 203", { ($0.settings.archive, $0.archived) = ("url", archive(through: $1)) }),
         ]
         for holder in holders {
             var scene = scene(form, mode, voters: 5) { $0.empty([2, 3, 4, 5]) }
-            scene.settings.force = .ifQuorumIsLost
+            scene.lasting = 4
             holder.give(&scene, 2)
-            #expect(try scene.outcome() == (form == .damaged ? "run" : "force"))
-            guard form != .damaged else { continue }
+            try scene.takeFirstCode()
+            #expect(try scene.outcome() == (form == .etcd ? "force" : "rebuild"))
             holder.give(&scene, 3)
-            #expect(try scene.outcome() == "wait" && scene.obstacle.contains(holder.name), "\(scene.obstacle)")
-            scene.settings.choice.code = code(in: scene.obstacle)
-            #expect(try scene.outcome() == "force")
+            scene.lasting = 25
+            #expect(try scene.outcome() == "run" && scene.obstacle.contains("The best copy is \(holder.text)"), "\(scene.obstacle)")
+            let codes = scene.codes
             holder.give(&scene, 4)
-            #expect(try scene.outcome() == "wait")
+            #expect(try scene.outcome() == "run" && scene.codes.count == 1 && scene.codes != codes)
         }
     }
 
@@ -122,23 +117,25 @@ struct RecoveryRulesTests {
         #expect(try scene.outcome() == "superseded")
     }
 
-    @Test("A higher term beats a longer log, and a better copy counts while its member restarts")
+    @Test("A higher term beats a longer log")
     func betterCopies() throws {
         var scene = scene(.intact, .auto, voters: 5) {
             $0.add([2], in: 1, of: [1, 2, 3, 4, 5], .leaderless) { $0.features.copy = copy(through: 1, term: 2) }
         }
-        (scene.settings.force, scene.silentFrom) = (.ifQuorumIsLost, 5)
-        #expect(try scene.outcome() == "wait" && scene.obstacle.contains("but n2 has revision 101"))
+        scene.lasting = 4
+        #expect(try scene.outcome() == "run" && scene.rebuild?.member == "n2")
     }
 
-    @Test("A force waits for the answer of a member that returns at the last moment, but not for ever", arguments: modes)
-    func forceBesideLatecomer(mode: BootstrapMode) throws {
-        var scene = scene(.intact, mode) { $0.add([2], in: 1, of: [1, 2, 3], .leaderless) }
-        scene.settings.force = .ifQuorumIsLost
+    @Test("A rebuild gives way to a member that greets at the last moment, but does not wait for ever", arguments: modes)
+    func rebuildBesideLatecomer(mode: BootstrapMode) throws {
+        var scene = scene(.intact, mode) { $0.lasting = 4 }
+        try scene.takeFirstCode()
+        scene.add([2], in: 1, of: [1, 2, 3], .leaderless)
         scene.latecomers = [2]
         #expect(try scene.outcome() == "run")
+        scene.latecomers = []
         scene.silentFrom = 0
-        #expect(try scene.outcome() == "force" && scene.seconds == 70)
+        #expect(try scene.outcome() == "rebuild" && scene.seconds == 20)
     }
 
     @Test("The advice does not name a copy whose member has since been lost", arguments: modes)
@@ -154,32 +151,12 @@ struct RecoveryRulesTests {
         #expect(try scene.outcome() == "run" && scene.obstacle.contains("The best copy is n1's"), "\(scene.obstacle)")
     }
 
-    @Test("An archive that hangs delays a force by a minute, with a warning", arguments: [DataSummary.Form.intact, .etcd], modes)
-    func forceWithoutArchive(form: DataSummary.Form, mode: BootstrapMode) throws {
-        var scene = scene(form, mode) { $0.empty([2, 3]) }
-        (scene.settings.force, scene.settings.archive) = (.ifQuorumIsLost, "url")
-        #expect(try scene.outcome() == "force" && scene.seconds == 60 && scene.notes.contains { "\($0)".contains("cannot be read") })
-    }
-
     @Test("--force-new-cluster asks nobody, and says what it knows to be missing", arguments: forms, modes)
     func plainForce(form: DataSummary.Form, mode: BootstrapMode) throws {
         var scene = scene(form, mode) { $0.add([2, 3], in: 1, of: [1, 2, 3]) }
-        (scene.settings.force, scene.facts.committed) = (.always, form == .etcd ? 0 : 7)
+        (scene.settings.forcesNewCluster, scene.facts.committed) = (true, form == .etcd ? 0 : 7)
         #expect(try scene.outcome() == (form == .damaged ? "refuse" : "force"))
         #expect(scene.notes.contains { "\($0)".contains("lacks committed entries") } == (form == .intact))
-    }
-
-    @Test("In a cluster that was recovered before, --force-new-cluster-on passes over silent voters only with a code", arguments: modes)
-    func repeatedForce(mode: BootstrapMode) throws {
-        var scene = scene(.intact, mode) { $0.facts.record = StartRecord(cluster: 1, lineage: StartScene.rival(of: 7).lineage) }
-        scene.settings.force = .ifQuorumIsLost
-        #expect(try scene.outcome() == "wait" && scene.obstacle.contains("n2, n3 may be serving"), "\(scene.obstacle)")
-        scene.settings.choice.code = code(in: scene.obstacle)
-        #expect(try scene.outcome() == "force")
-        scene.entries.append(.noOperation)
-        #expect(try scene.outcome() == "wait")
-        scene.empty([2, 3])
-        #expect(try scene.outcome() == "force")
     }
 
     @Test("A learner that was forced holds the old voters", arguments: modes)
@@ -220,7 +197,7 @@ struct RecoveryRulesTests {
         let places = phrases.compactMap { scene.obstacle.firstRange(of: $0)?.lowerBound }
         #expect(places.count == phrases.count && places == places.sorted() && !scene.obstacle.contains("force"), "\(scene.obstacle)")
         guard form != .etcd else { return }
-        (scene.archived, scene.settings.force, scene.facts.hasSpentForce) = (archive(through: 6), .always, true)
+        (scene.archived, scene.settings.forcesNewCluster, scene.facts.hasSpentForce) = (archive(through: 6), true, true)
         #expect(try scene.outcome() == "run" && scene.obstacle.contains("The best copy is the archive"))
         #expect(scene.obstacle.contains("--force-new-cluster is being ignored"))
     }

@@ -33,29 +33,12 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
         #expect(try scene.outcome() == "run" && scene.seconds == 0)
     }
 
-    @Test("--force-new-cluster-on acts at once on proof, late on silence, and never beside a quorum")
-    func conditionalForce() throws {
-        func force(listing count: Int = 3, _ arrange: (inout Scene) -> Void) throws -> String {
-            var scene = Scene(listing: count)
-            scene.settings.force = .ifQuorumIsLost
-            arrange(&scene)
-            return "\(try scene.outcome()) after \(scene.seconds)"
-        }
-        #expect(try force { _ in } == "force after 60")
-        #expect(try force(listing: 1) { _ in } == "force after 10")
-        #expect(try force { $0.failures = [2: .starting] } == "wait after 100")
-        #expect(try force { $0.add([2], in: 1, of: [1, 2, 3], .leaderless) } == "run after 2")
-        #expect(try force { $0.add([2, 3], in: 2, of: [2, 3], telling: rival()) } == "superseded after 0")
-        #expect(try force { $0.facts.hasSpentForce = true } == "run after 2")
-        #expect(try force { $0.empty([2, 3]) } == "force after 0")
-    }
-
     @Test("A copy is refused while its original answers, unless it is forced")
     func copies() throws {
         var scene = Scene(.all)
         scene.add([1], in: 1, of: [1, 2, 3])
         #expect(try scene.outcome() == "refuse")
-        scene.settings.force = .always
+        scene.settings.forcesNewCluster = true
         #expect(try scene.outcome() == "force")
     }
 

@@ -1,6 +1,7 @@
 @testable import Archive
 import Base
 import Consensus
+import Health
 import LogFormat
 import Node
 import Replica
@@ -26,10 +27,11 @@ struct StartScene {
     var failures: [Int: ErrorReason] = [:]
     /// After this many seconds, nobody answers any more.
     var silentFrom = Int.max
-    /// These greet the member just before its wait for them ends, and answer from two seconds later on.
+    /// These greet the member just before a rebuild's wait for them ends, and answer from two seconds later on.
     var latecomers: [Int] = []
     /// Nil: the archive hangs.
     var archived: Relatives?
+    var archiveFailure: String?
     /// It goes on for so many seconds, even if the member may run.
     var lasting = 0
     var probeTime = Interval.zero
@@ -38,6 +40,9 @@ struct StartScene {
     /// TLS fails at these addresses.
     var refusing: [Int] = []
     private(set) var remedies: [Remedy] = []
+    private(set) var diagnosis = Diagnosis()
+    /// The record of the cluster that it has forced or rebuilt.
+    private(set) var begun: StartRecord?
     private(set) var saved: StartRecord?
     private(set) var seconds = 0
     private(set) var obstacle = ""
@@ -47,6 +52,10 @@ struct StartScene {
         (settings.name, settings.mode) = ("n1", mode)
         settings.founders = (1...count).map { Founder(NamedAddress(name: "n\($0)", address: HostPort(host: "h", port: UInt16($0)))) }
     }
+
+    var codes: [String] { diagnosis.steps.flatMap(\.codes) }
+    var kinds: [Diagnosis.Step.Kind] { diagnosis.steps.map(\.kind) }
+    var rebuild: Remedy.Rebuild? { remedies.lazy.compactMap { if case .rebuild(let offer) = $0 { offer } else { nil } }.first }
 
     static func members(_ numbers: [Int]) -> Configuration {
         Configuration(members: numbers.map { .init(id: MemberID(UInt64($0)), name: "n\($0)", address: "h:\($0)") })
@@ -85,6 +94,12 @@ struct StartScene {
     /// Members that have lost their volumes.
     mutating func empty(_ numbers: [Int]) { add(numbers, in: 0, of: [], .empty) { $0.from = 99 } }
 
+    /// Sets the first code that the member offers.
+    mutating func takeFirstCode() throws {
+        _ = try outcome()
+        settings.choice.code = codes.first
+    }
+
     /// The verdict, or the first work that changes what the member is. "run" stands for repairing and converting too.
     mutating func outcome() throws -> String {
         let disk = VirtualDisk()
@@ -101,12 +116,14 @@ struct StartScene {
         while now < .zero + .seconds(100) {
             if events.isEmpty {
                 now = now + .milliseconds(250)
-                if now == .zero + .seconds(60) { events = latecomers.compactMap { answers[$0] }.map(StartEvent.greeted) }
+                if now == .zero + .seconds(19) { events = latecomers.compactMap { answers[$0] }.map(StartEvent.greeted) }
             }
             seconds = Int((now - .zero).milliseconds / 1_000)
             for order in start.step(StartInput(now: now, wallMs: Self.wallMs, events.isEmpty ? nil : events.removeFirst())) {
                 switch order {
-                case .work(.force): return "force"
+                case .work(.force(let record, _)):
+                    begun = record
+                    return "force"
                 case .work(.convert(let plan, _)): return plan.identity.cluster == 1 ? "run" : "force"
                 case .work(.draft(_, let reply)):
                     afterDraft(&self)
@@ -127,18 +144,23 @@ struct StartScene {
                     events.append(.finished(reply(())))
                 case .work(let work): events.append(.finished(result(of: work, found)))
                 case .greet(let call, _): events.append(.answered(call, answer(at: Int(HostPort(call.endpoint)?.port ?? 0))))
-                case .list: if let archived { events.append(.listed(ArchiveAnswer(cluster: 1, relatives: archived))) }
+                case .list where archived != nil || archiveFailure != nil:
+                    events.append(.listed(ArchiveAnswer(cluster: 1, relatives: archived, failure: archiveFailure ?? "")))
+                case .list: break
                 case .report(let note): notes.append(note)
                 case .repair: events.append(.repairing(isStuck: true))
                 }
             }
             obstacle = start.obstacle ?? ""
             remedies = start.remedies
+            diagnosis = start.diagnosis
             switch start.verdict {
-            case .wait, .run: if start.check?.hasPassed == true, events.isEmpty, seconds >= lasting { return "run" }
+            case .wait, .run: if start.phase.check?.evidence.hasPassed == true, events.isEmpty, seconds >= lasting { return "run" }
             case .hold(let hold): if seconds >= lasting { return hold.cause.rawValue }
             case .refuse, .fail: return "refuse"
-            case .startOver(.rebuild): return "rebuild"
+            case .startOver(.rebuild(_, let record, _)):
+                begun = record
+                return "rebuild"
             case .startOver(.follow): return "follow"
             case .startOver: return "set aside"
             }
@@ -166,7 +188,7 @@ struct StartScene {
     }
 
     private func answer(at number: Int) -> Result<Hello, CallFailure> {
-        if let hello = answers[number], seconds < silentFrom, seconds >= 62 || !latecomers.contains(number) { return .success(hello) }
+        if let hello = answers[number], seconds < silentFrom, seconds >= 21 || !latecomers.contains(number) { return .success(hello) }
         var failure = CallFailure("no answer", isUndone: true, cause: failures[number] ?? .other)
         failure.isOfTLS = refusing.contains(number)
         return .failure(failure)
