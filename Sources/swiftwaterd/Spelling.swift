@@ -13,7 +13,7 @@ func settingButForLastWord(of name: String, among settings: [String]) -> String?
 }
 
 /// Whoever accepts these settings as a spelling removes all other members.
-let neverSuggested = ["force-new-cluster", "force-new-cluster-on"]
+let neverSuggested = ["force-new-cluster", ObsoleteSetting.name]
 
 /// Levenshtein's distance.
 private func editDistance(_ a: String, _ b: String) -> Int {

@@ -78,8 +78,6 @@ archive:
 
 # The code that a waiting pod prints, to rebuild the cluster, follow it, or confirm a restore. It is safe to leave set.
 recoveryChoice: ""
-# The pod whose data becomes a new cluster, unless a quorum answers. Prefer recoveryChoice.
-forceNewClusterOn: ""
 # Upgrades even if that restarts a pod which the quorum needs while another is down.
 allowQuorumLoss: false
 

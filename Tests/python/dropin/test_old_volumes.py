@@ -10,7 +10,7 @@ from automatic_steps import AUTO, archive_to, put_and_archive, refuses_writes, w
 from etcd_rig import http_get, initial_cluster
 from expect import eventually
 from prometheus import ALERTS, promtool
-from switch_steps import ERASING, kill, logs, put, value
+from switch_steps import ERASING, copy, kill, logs, put, value
 
 pytestmark = pytest.mark.suite(seconds=50)
 
@@ -42,9 +42,8 @@ def assert_alert(member, metric, alert):
     promtool(member.rig, "test", "rules", "test.yml")
 
 
-def restart(member, forces=False):
+def restart(member):
     member.stop()
-    member.env = member.env | {"SWIFTWATER_FORCE_NEW_CLUSTER_ON": member.name if forces else "nobody"}
     return member.start(wait=False)
 
 
@@ -63,12 +62,14 @@ def mount(member, volume):
 
 
 @pytest.mark.main_path
-def test_old_volumes_are_held_after_a_force_and_a_rollback_forces_nothing(etcd):
+def test_an_obsolete_variable_forces_nothing_and_old_volumes_are_held_after_a_force(etcd):
     survivor, *lost = members = etcd.cluster(3, AUTO)
     put(survivor, "before")
     wait_for_votes(members)
     kill(lost)
-    assert_tells(survivor, "a quorum takes 2 of 3 voters")
+    survivor.env = {"SWIFTWATER_FORCE_NEW_CLUSTER_ON": survivor.name}
+    assert_tells(restart(survivor), "a quorum takes 2 of 3 voters")
+    assert "SWIFTWATER_FORCE_NEW_CLUSTER_ON is obsolete" in survivor.log()
     survivor.flags["force-new-cluster"] = "true"
     put(restart(survivor), "after")
     del survivor.flags["force-new-cluster"]
@@ -83,9 +84,8 @@ def test_old_volumes_are_held_after_a_force_and_a_rollback_forces_nothing(etcd):
     assert "a rival cluster answers" in status(survivor)
 
     wipe(*lost)
-    before = wait_for_votes(members)
-    logs(restart(survivor, forces=True), "ignoring --force-new-cluster-on: a quorum")
-    assert wait_for_votes(members) == before and [value(member) for member in members] == ["after"] * 3
+    wait_for_votes(members)
+    assert [value(member) for member in members] == ["after"] * 3
 
 
 @pytest.mark.main_path
@@ -117,7 +117,7 @@ def test_a_majority_that_has_written_since_a_force_restarts(etcd):
     assert [value(member) for member in etcd.start(others)] == ["majority"] * 2
 
 
-def test_the_archive_holds_a_superseded_volume_until_it_is_forced(etcd):
+def test_the_archive_holds_a_superseded_volume_until_it_is_rebuilt_or_forced(etcd):
     member, archive = etcd.member(flags=AUTO), etcd.directory / "archive"
     archive.mkdir()
     archive_to(etcd, [member], True)
@@ -126,14 +126,23 @@ def test_the_archive_holds_a_superseded_volume_until_it_is_forced(etcd):
     unmounted = member.data.rename(etcd.directory / "unmounted")
     put_and_archive(member.start(), "k", "new")
     assert "blocked" not in status(member) + etcd.swiftwater("archive", "verify", archive.as_uri(), status=0).stdout
+    copy(etcd, unmounted, etcd.directory / "copy")
     mount(member, unmounted)
     assert_tells(member, "has replaced its cluster")
     away = archive.rename(etcd.directory / "away")
     assert_tells(restart(member), "has replaced its cluster")
     away.rename(archive)
 
-    assert_tells(restart(member, forces=True), "forcing would lose writes")
-    assert value(choose(member, r"SWIFTWATER_RECOVERY_CHOICE=(force-\w+)")) == "old"
+    assert_tells(restart(member), "SWIFTWATER_RECOVERY_CHOICE=rebuild-")
+    assert value(choose(member, r"SWIFTWATER_RECOVERY_CHOICE=(rebuild-\w+)")) == "old"
+    put_and_archive(member, "k", "new")
+    assert "blocked" not in status(member) + etcd.swiftwater("archive", "verify", archive.as_uri(), status=0).stdout
+
+    # Unlike a rebuild, a force does not record which clusters it gives up.
+    member.flags["force-new-cluster"] = "true"
+    mount(member, etcd.directory / "copy")
+    assert value(member) == "old"
+    del member.flags["force-new-cluster"]
     assert_alert(member, "archive_restore_blocked", "RestoreBlocked")
     for text in (status(member), etcd.swiftwater("archive", "verify", archive.as_uri(), status=0).stdout):
         assert "an automatic restore would be blocked: the archive has forked" in text

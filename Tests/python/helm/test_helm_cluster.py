@@ -94,42 +94,40 @@ def test_the_archive_outlives_all_volumes(release):
         assert all(written <= release.keys(pod) for pod in release.pods)
 
 
-def test_a_survivor_can_be_forced_into_a_new_cluster(release):
+def follow_remedy(release, pod, kind):
+    def step():
+        with release.kubelet.hub.network():
+            text = http_get(f"http://{pod.host.address}:2381/readyz")[1]
+        return re.search(rf"run helm upgrade with (--reuse-values --set recoveryChoice={kind}-\w+), and delete pods? (.*?)\. ", text)
+    flags, names = eventually(step, f"{pod.name} offers a {kind} code", pause=0.2).groups()
+    release.helm("upgrade", "db", CHART, *flags.split())
+    release.delete(*(int(name.rpartition("-")[2]) for name in names.split(", ")))
+
+
+def test_a_sole_survivor_is_rebuilt_and_empty_pods_join_it(release):
     with Writer(release) as writer:
-        release.apply()
+        # Earlier charts had this default, and --reuse-values keeps it.
+        release.apply({"forceNewClusterOn": ""})
         writer.check()
     written = release.keys(release.pods[1])
     release.delete(0, 2, volumes=True)
     says(release.pods[2], "has no quorum to admit it")
     assert "retire" in release.apply({"replicaCount": 1}, status=1).stderr and len(release.pods) == 3
-    release.apply({"replicaCount": 3, "forceNewClusterOn": "db-swiftwater-1"}, wait=False)
-    eventually(lambda: len(release.pods) == 3, "all pods run")
-    release.delete(1)
-    eventually(lambda: release.pods[1].is_ready, "the survivor serves")
-    # While only one empty pod is ready, the chart refuses an upgrade that would restart it.
-    eventually(release.is_rolled_out, "the empty pods have joined", seconds=120, pause=0.2)
-    release.apply({"forceNewClusterOn": ""})
+    release.values["replicaCount"] = 3
+    follow_remedy(release, release.pods[1], "rebuild")
+    release.wait()
     assert all(written <= release.keys(pod) for pod in release.pods)
 
 
 def test_two_codes_recover_from_a_lost_quorum(release):
-    def follow_remedy(pod, kind):
-        def step():
-            with release.kubelet.hub.network():
-                text = http_get(f"http://{pod.host.address}:2381/readyz")[1]
-            return re.search(rf"run helm upgrade with (--reuse-values --set recoveryChoice={kind}-\w+), and delete pods? (.*?)\. ", text)
-        flags, names = eventually(step, f"{pod.name} offers a {kind} code", pause=0.2).groups()
-        release.helm("upgrade", "db", CHART, *flags.split())
-        release.delete(*(int(name.rpartition("-")[2]) for name in names.split(", ")))
-
     with Writer(release) as writer:
         release.apply({"replicaCount": 5})
         writer.check()
     written = release.keys(release.pods[1])
     release.delete(0, 2, 4, volumes=True)
-    follow_remedy(release.pods[3], "rebuild")
+    follow_remedy(release, release.pods[3], "rebuild")
     held = eventually(lambda: next((pod for pod in release.pods if "this member is held" in pod.process.log()), None), "a pod is held")
-    follow_remedy(held, "follow")
+    follow_remedy(release, held, "follow")
     release.wait()
     release.delete(*range(5))
     release.wait()

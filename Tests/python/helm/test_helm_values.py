@@ -83,7 +83,7 @@ def test_a_parents_values_give_valid_settings_and_render_the_same_every_time(rig
     ("auth.client.secureTransport=true", "existingSecret"), ("auth.peer.secureTransport=false,auth.peer.existingSecret=x", "auth.peer"),
     ("networkPolicy.ingressNSMatchLabels.a=b", "ingressNSMatchLabels"), ("service.port=80", "2379"),
     ("archive.restore=true", "archive.url"),
-    ("archive.url=file:///bitnami/etcd", "s3://"), ("forceNewClusterOn=db-swiftwater-3", "must name a pod"),
+    ("archive.url=file:///bitnami/etcd", "s3://"), ("forceNewClusterOn=db-swiftwater-0", "set recoveryChoice"),
     ("extraEnvVars[0].name=ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD"),
     ("extraEnvVars[0].name=ETCD_FORCE_NEW_CLUSTER", "FORCE_NEW_CLUSTER"),
     ("persistence.enabled=null", "enabled"), ("auth.rbac.create=null", "create"),
@@ -136,13 +136,18 @@ def test_a_recovery_choice_restarts_no_pod(rig):
     assert after["ConfigMap", "db-swiftwater-members"]["data"]["recoveryChoice"] == "rebuild-0123456789ab"
 
 
-@pytest.mark.parametrize("forced, choice", [("", ""), ("db-swiftwater-0", ""), ("", "rebuild-0123456789ab")])
-def test_only_an_installation_and_a_recovery_go_ahead_without_a_leader(rig, forced, choice):
-    objects = render(rig, "--set", f"forceNewClusterOn={forced},recoveryChoice={choice},auth.rbac.resetRootPassword=20270101")
+def test_an_empty_obsolete_value_changes_nothing(rig):
+    members = ("StatefulSet", "db-swiftwater")
+    assert render(rig, "--set", "forceNewClusterOn=")[members] == render(rig)[members]
+
+
+@pytest.mark.parametrize("choice", ["", "rebuild-0123456789ab"])
+def test_only_an_installation_and_a_recovery_go_ahead_without_a_leader(rig, choice):
+    objects = render(rig, "--set", f"recoveryChoice={choice},auth.rbac.resetRootPassword=20270101")
     lenient = {job["metadata"]["annotations"]["helm.sh/hook"].split(",")[0]:
                {"--only-with-leader", "--only-these-addresses"} <= set(job["spec"]["template"]["spec"]["containers"][0]["args"])
                for (kind, _), job in objects.items() if kind == "Job"}
-    assert lenient == {"post-install": True, "pre-upgrade": bool(forced or choice), "post-upgrade": bool(forced or choice)}
+    assert lenient == {"post-install": True, "pre-upgrade": bool(choice), "post-upgrade": bool(choice)}
     assert variables(objects["StatefulSet", "db-swiftwater"])["SWIFTWATER_RESET_ROOT_PASSWORD"] == "20270101"
 
 

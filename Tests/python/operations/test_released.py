@@ -10,6 +10,8 @@ from rig import ROOT, free_address
 pytestmark = pytest.mark.suite(basic=True)
 RELEASES = ["57206bb", "7acef32", "6e8dfc39", "fb3777c1", "346d7d8d", "4870af22", "75c05b3f"]
 WITH_ARCHIVE = RELEASES[2:]
+# The help omits it. test_unsafe_settings.py checks that it is still accepted.
+OBSOLETE_FLAG = "--force-new-cluster-on"
 
 
 def unpack(rig, release):
@@ -33,7 +35,7 @@ def test_a_directory_opens_and_its_flags_and_metrics_remain(etcd, release):
     expected, address = unpack(etcd, release), free_address()
     assert_serves(etcd, "data", expected, address)
     flags = etcd.run(etcd.binaries / "swiftwaterd", "--help-hidden", status=0).stdout
-    assert not [flag for flag in expected["flags"] if flag not in flags]
+    assert not [flag for flag in expected["flags"] if flag not in flags and flag != OBSOLETE_FLAG]
     # Streams have a metric only once one has ended.
     etcd.swiftwater("--endpoints", address, "backup", etcd.directory / "new-backup", status=0)
     metrics = http_get(f"http://{address}/metrics")[1]

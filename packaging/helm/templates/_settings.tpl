@@ -66,9 +66,6 @@ SWIFTWATER_ARCHIVE_INTERVAL: {{ quote $archive.interval }}
 {{- if $archive.keySecret }}
 SWIFTWATER_ARCHIVE_KEY_FILE: /etc/swiftwater/archive-key/archive.key
 {{- end }}
-{{- with .Values.forceNewClusterOn }}
-SWIFTWATER_FORCE_NEW_CLUSTER_ON: {{ quote . }}
-{{- end }}
 {{- end -}}
 
 {{/* The secrets that a member mounts, by their folder in /etc/swiftwater. With `items`, a pod waits until the entry exists. */}}

@@ -48,10 +48,8 @@
 {{- if and .Values.persistence.accessMode (not (has .Values.persistence.accessMode .Values.persistence.accessModes)) -}}
 {{- fail "persistence.accessMode has no effect: set persistence.accessModes" -}}
 {{- end -}}
-{{- with .Values.forceNewClusterOn -}}
-{{- if not (regexMatch (printf "^%s-[0-%d]$" $name (sub $.Values.replicaCount 1)) .) -}}
-{{- fail (printf "forceNewClusterOn must name a pod, such as %s-0" $name) -}}
-{{- end -}}
+{{- if .Values.forceNewClusterOn -}}
+{{- fail "forceNewClusterOn is obsolete: remove it, or add --set forceNewClusterOn= to --reuse-values. After a lost quorum, set recoveryChoice to the code in a survivor's log" -}}
 {{- end -}}
 {{- if and .Values.metrics.prometheusRule.enabled (not .Values.metrics.podMonitor.enabled) -}}
 {{- fail "metrics.prometheusRule needs metrics.podMonitor.enabled" -}}

@@ -11,14 +11,14 @@
 {{- end -}}
 {{- end -}}
 {{- if $leaving -}}
-{{- /* An installation, a force and a recovery choice may be the repair of a cluster without a leader, so that must not fail them. */ -}}
+{{- /* An installation and a recovery choice may be the repair of a cluster without a leader, so that must not fail them. */ -}}
 {{- $lenient := list "--only-with-leader" "--only-these-addresses" -}}
 {{- $before := list -}}
 {{- /* Pods of a stopped cluster start only now. If the member list shrinks, the upgrade must not succeed without having checked them. */ -}}
 {{- $after := list "--timeout=30s" -}}
 {{- $listed := lookup "v1" "ConfigMap" .Release.Namespace (print (include "swiftwater.fullname" .) "-members") | dig "data" "members" "" -}}
 {{- if gt (len (splitList "," $listed)) (int .Values.replicaCount) }}{{ $after = append $after "--require-list" }}{{ end -}}
-{{- if or .Values.forceNewClusterOn .Values.recoveryChoice -}}
+{{- if .Values.recoveryChoice -}}
 {{- $before = append $lenient "--timeout=10s" -}}
 {{- $after = $before -}}
 {{- end -}}
