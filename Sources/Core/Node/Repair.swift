@@ -27,6 +27,7 @@ public struct Repair {
     enum Phase {
         case pausing(until: Instant)
         case asking
+        case searching(HeadSearch)
         case copying(Copy)
     }
 
@@ -47,14 +48,17 @@ public struct Repair {
 
     /// The members of every configuration that it has heard of.
     private var known: [Configuration.Member] = []
-    /// The newest in its identity and its snapshots.
-    private var settled: PlacedConfiguration
+    /// The newest in its identity and in the snapshot heads that it has read.
+    var settled: PlacedConfiguration
+    /// The index of the newest of those snapshots.
+    var newestHead: Index = 0
     /// What each member last answered, and under id 0 what the last caller said. Members tell only what their own disks hold, and take
     /// it back if it turns out to be overwritten.
     private var told: [(member: MemberID, placed: PlacedConfiguration)] = []
     /// Of this round.
     var answers: [(peer: Configuration.Member, holdings: Holdings)] = []
     var unusableSnapshots: [Index] = []
+    var hasSearchedHead = false
     /// How often each member did not send what it had offered. Its disk may hang, so the others are asked first.
     var failedFetches: [MemberID: Int] = [:]
     private var unsent: [Question] = []
@@ -91,9 +95,7 @@ public struct Repair {
             let head: SnapshotHead?
             do { head = SnapshotHead(beginning: try remains.readSnapshot(index, offset: 0)) } catch { throw .disk(error) }
             own.snapshots.append(LogPosition(index: index, term: header?.term ?? (head?.index == index ? head?.term : nil) ?? 0))
-            if let head, head.configurationIndex >= settled.index, let configuration = try? Configuration(decoding: head.configuration) {
-                settled = PlacedConfiguration(index: head.configurationIndex, configuration: configuration)
-            }
+            if let head { adopt(head) }
         }
         reviewOwnConfiguration()
     }
@@ -117,7 +119,7 @@ public struct Repair {
         noteMembers()
     }
 
-    private mutating func reviewOwnConfiguration() {
+    mutating func reviewOwnConfiguration() {
         let logged = remains.log.configuration(beside: answers.flatMap(\.holdings.stretches))
         own.configuration = logged.flatMap { $0.index > settled.index ? $0 : nil } ?? settled
         noteMembers()
@@ -147,6 +149,7 @@ public struct Repair {
         if result == nil, remains.log.isStale, case .pausing = phase { scanAgain() }
         if result == nil, case .pausing(let until) = phase, now >= until {
             (phase, answers, unusableSnapshots) = (.asking, [], [])
+            hasSearchedHead = false
             for peer in peers { ask(peer, .holdings(own.configuration)) }
             if peers.isEmpty { decide() }
         }
@@ -167,6 +170,11 @@ public struct Repair {
         guard result == nil, let place = unanswered.firstIndex(where: { $0.call == call }) else { return }
         self.now = now
         let peer = unanswered.remove(at: place).peer
+        if case .searching(let search) = phase {
+            if case .snapshot(let piece) = answer { return advance(search, with: piece) }
+            failedFetches[peer.id, default: 0] += 1
+            return advance(search)
+        }
         guard case .asking = phase else { return take(answer, from: peer) }
         if case .holdings(let holdings) = answer {
             answers.append((peer, holdings))
@@ -209,7 +217,6 @@ public struct Repair {
 
     mutating func decide() {
         unanswered = []
-        isStuck = false
         // Of two sides of a fork, the one without a quorum stops. Neither copies from the other.
         let opponents = answers.filter { replaced(by: $0.holdings) != nil }
         // The old copy of a founder leads, too, but in a configuration from before this member joined.
@@ -225,6 +232,8 @@ public struct Repair {
         answers.removeAll { answer in opponents.contains { $0.peer.id == answer.peer.id } }
         answers.sort { failedFetches[$0.peer.id, default: 0] < failedFetches[$1.peer.id, default: 0] }
         leadersEnd = leadersEnd ?? leader?.end
+        if leader == nil, let index = snapshotWithUnknownHead { return advance(HeadSearch(index: index)) }
+        isStuck = false
         let inventory = Inventory(own: own, others: answers.map(\.holdings), unusable: unusableSnapshots)
         for (end, committed) in safeEnds(inventory) {
             if let plan = inventory.plan(to: end), plan.end.index >= committed { return begin(plan) }
