@@ -18,7 +18,7 @@ extension StartFailure {
         } catch let error as EtcdFileError where error.code == .damaged {
             throw .identity(
                 "\(error). etcd's files are unchanged. If etcd can start on them, write a key, stop it cleanly and try again; otherwise "
-                    + "replace this member or restore a snapshot")
+                    + "replace this member if the cluster has a leader. Without a quorum, see 'swiftwater status', or restore a snapshot")
         } catch {
             throw .identity("\(error)")
         }

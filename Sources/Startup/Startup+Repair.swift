@@ -16,7 +16,7 @@ import Wire
 
 // A start that finds damage: `Repair` decides, and this carries its calls.
 extension Startup {
-    /// Throws `damage`, or a graver failure, when no other member can help.
+    /// Throws `damage`, or a graver failure, when the directory no longer tells its member and its cluster.
     func examine(_ damage: RecoveryFailure, in directory: RealDirectory) async throws(StartFailure) -> DataSummary {
         let files = MeteredDirectory(directory) { [progress] in progress.enter("repairing the data directory", bytes: $0) }
         let limits = NodeLimits(electionTimeout: options.electionTimeout)
@@ -24,8 +24,9 @@ extension Startup {
         let summary = DataSummary(repair, readable: try await offLoop { Salvage.end(of: files) })
         self.repair = RepairRunner(repair, on: loop)
         wasDamaged = true
+        let outlook = repair.irreparable == nil ? "until it has repaired it" : "with it again"
         log.error(
-            "the data directory is damaged: this member will not vote or serve until it has repaired it. Check the disk",
+            "the data directory is damaged: this member will not vote or serve \(outlook). Check the disk",
             metadata: ["found": "\(damage.summary)"])
         return summary
     }

@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Keyspace
 import LogFormat
 import Node
 import Storage
@@ -205,6 +206,70 @@ import VirtualDisk
         own.damage(.segment(1)) { $0[Format.framesStart + Format.frameHeaderBytes + 2] ^= 1 }
         let done = try repair(own, disk(2, [1, 1, 2], committed: 3, damaged: [1]), disk(3, [1, 1, 2], committed: 3))
         #expect(terms(on: own) == [1, 1, 2], "\(String(describing: done.result))")
+    }
+
+    /// A disk that has lost its log, and one chunk of its snapshot's head. The first configuration has n1 to `founders`.
+    private func diskWithDamagedHead(_ member: MemberID, founders: UInt64, voters: UInt64) throws -> VirtualDisk {
+        func encoded(_ count: UInt64) -> Bytes {
+            Configuration(members: (1...count).map { .init(id: MemberID($0), name: "n\($0)", address: "a-host-with-a-long-name:\($0)") })
+                .encode()
+        }
+        let disk = VirtualDisk()
+        let identity = Identity(member: member, name: "n", cluster: 9, configuration: encoded(founders))
+        var keyspace = Keyspace()
+        keyspace.beginAnew(at: 7, revision: 10)
+        var encoder = SnapshotEncoder(keyspace.frozen(), term: 1, configurationIndex: 7, configuration: encoded(voters), chunkBytes: 64)
+        let snapshot = try FirstSnapshot(of: identity, at: LogPosition(index: 7, term: 1), HardState(term: 1), in: disk, limits: limits)
+        while let chunk = encoder.next() { try snapshot.append(chunk) }
+        try snapshot.finish()
+        let chunk = Int(member.rawValue % 2)
+        disk.damage(.snapshot(7)) { $0[SnapshotHeader.contentStart + chunk * (SnapshotFormat.chunkHeadBytes + 64) + 20] ^= 1 }
+        try disk.perform([.remove(.segment(1))])
+        return disk
+    }
+
+    @Test("Members whose snapshot heads are all damaged do not wait for voters that were removed")
+    func headNamesFewerVoters() throws {
+        let disks = try [1, 2, 3].map { try diskWithDamagedHead($0, founders: 5, voters: 3) }
+        #expect(try repair(disks[0], disks[1], disks[2]).result?.get().lastIndex == 7)
+        #expect(terms(on: disks[0]) == [])
+    }
+
+    @Test("Members whose snapshot heads are all damaged wait for a voter that was added")
+    func headNamesMoreVoters() throws {
+        let disks = try [1, 2, 3].map { try diskWithDamagedHead($0, founders: 3, voters: 4) }
+        let waiting = try repair(disks[0], disks[1], disks[2])
+        #expect(waiting.result == nil && waiting.obstacle == "waiting for a leader, or for n4")
+    }
+
+    enum Ruin: CaseIterable { case garbledState, missingState, oldState, foreignSegment }
+
+    private func ruinedDisk(_ ruin: Ruin) throws -> VirtualDisk {
+        let own = try disk(1, [1, 2, 2], committed: 3)
+        switch ruin {
+        case .garbledState: own.damage(.state) { for offset in $0.indices { $0[offset] = 0x55 } }
+        case .missingState: try own.perform([.remove(.state)])
+        case .oldState: try own.perform([.write(.state, offset: 0, slices: [Bytes(disk(1, [1], committed: 0, term: 1).content(.state))])])
+        case .foreignSegment:
+            let foreign = try disk(2, [1], committed: 1).content(.segment(1))
+            try own.perform([.create(.segment(9), size: 0), .write(.segment(9), offset: 0, slices: [Bytes(foreign)])])
+        }
+        return own
+    }
+
+    @Test("A member that no peer can repair changes nothing, and stays up until a leader answers", arguments: Ruin.allCases)
+    func irreparable(ruin: Ruin) throws {
+        let own = try ruinedDisk(ruin)
+        let before = try own.list().map { own.content($0.file) }
+        var stuck = try repair(own, disk(2, [1, 2, 2], committed: 3), disk(3, [1, 2, 2], committed: 3))
+        #expect(stuck.result == nil && stuck.isStuck && stuck.own.end == LogPosition(index: 3, term: 2))
+        var leaders = stuck.own
+        leaders.activity = .leading
+        #expect(throws: DiskError.self) { try stuck.answer(.holdings(leaders.configuration)) }
+        let later = Instant.zero + .seconds(20)
+        for question in stuck.questions(now: later) { stuck.heard(.holdings(leaders), to: question.call, now: later) }
+        #expect(stuck.result == .failure(.damaged(try #require(stuck.irreparable))))
+        #expect(try own.list().map { own.content($0.file) } == before)
     }
 
     @Test("A start erases a damaged witness, so that a later torn tail is not taken for damage")

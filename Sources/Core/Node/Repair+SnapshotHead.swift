@@ -23,17 +23,15 @@ extension Repair {
         }
     }
 
-    /// The newest snapshot of a damaged member, if its head is unknown and this round has not looked for it yet.
+    /// The newest snapshot of a damaged member, among those whose heads are unknown, and that this round has not searched yet.
     var snapshotWithUnknownHead: Index? {
         let damaged = [own] + answers.map(\.holdings).filter { $0.activity == .repairing }
-        let newest = damaged.flatMap(\.snapshots).map(\.index).max() ?? 0
-        return newest > newestHead && !hasSearchedHead ? newest : nil
+        return damaged.flatMap(\.snapshots).map(\.index).filter { $0 > newestHead && !searchedHeads.contains($0) }.max()
     }
 
     /// Goes on until another member must be asked. `piece` is the answer to the previous call.
     mutating func advance(_ begun: HeadSearch, with piece: Bytes = Bytes()) {
         var search = begun
-        hasSearchedHead = true
         search.append(piece)
         do { search.append(try remains.readSnapshot(search.index, offset: search.chain.offset)) } catch {
             result = .failure(.disk(error))
@@ -42,11 +40,13 @@ extension Repair {
         let source = answers.first { !search.tried.contains($0.peer.id) && $0.holdings.snapshots.contains { $0.index == search.index } }
         if let head = SnapshotHead(beginning: search.bytes) {
             adopt(head)
-        } else if let source {
+            reviewOwnConfiguration()
+        } else if let source, search.bytes.count < Fetch.pieceBytes {
             search.tried.append(source.peer.id)
             phase = .searching(search)
             return ask(source.peer, .snapshot(search.index, offset: search.chain.offset))
         }
+        searchedHeads.append(search.index)
         phase = .asking
         decide()
     }
@@ -56,6 +56,5 @@ extension Repair {
         newestHead = max(newestHead, head.index)
         guard head.configurationIndex >= settled.index, let configuration = try? Configuration(decoding: head.configuration) else { return }
         settled = PlacedConfiguration(index: head.configurationIndex, configuration: configuration)
-        reviewOwnConfiguration()
     }
 }

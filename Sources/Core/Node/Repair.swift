@@ -58,7 +58,7 @@ public struct Repair {
     /// Of this round.
     var answers: [(peer: Configuration.Member, holdings: Holdings)] = []
     var unusableSnapshots: [Index] = []
-    var hasSearchedHead = false
+    var searchedHeads: [Index] = []
     /// How often each member did not send what it had offered. Its disk may hang, so the others are asked first.
     var failedFetches: [MemberID: Int] = [:]
     private var unsent: [Question] = []
@@ -74,7 +74,7 @@ public struct Repair {
     /// The disk was full. Rounds then wait for all answers, which tell whether this member may give up its copies.
     var lacksRoom = false
 
-    /// Throws when no other member can help with `failure`.
+    /// Throws unless `failure` is damage, and the directory still tells its member and its cluster.
     public init(
         _ failure: RecoveryFailure, in directory: some DirectoryImage, storageLimits: StorageLimits = StorageLimits(),
         limits: NodeLimits = NodeLimits(), now: Instant
@@ -102,6 +102,8 @@ public struct Repair {
 
     var sabotage: Sabotage? { limits.sabotage }
     public var identity: Identity { remains.identity }
+    /// With such damage the repair never succeeds, and writes nothing.
+    public var irreparable: Damage? { remains.irreparable }
     public var configuration: Configuration {
         told.reduce(own.configuration) { $1.placed.index >= $0.index ? $1.placed : $0 }.configuration
     }
@@ -132,6 +134,8 @@ public struct Repair {
 
     /// The answer to another member's question.
     public mutating func answer(_ fetch: Fetch) throws(DiskError) -> Fetched {
+        // It cannot list all that it has acknowledged, so no other repair may count it as heard.
+        if let irreparable { throw DiskError(call: "pread", file: irreparable.file, code: 5, message: irreparable.reason, isFull: false) }
         switch fetch {
         case .holdings(let configuration):
             learn(configuration)
@@ -149,7 +153,7 @@ public struct Repair {
         if result == nil, remains.log.isStale, case .pausing = phase { scanAgain() }
         if result == nil, case .pausing(let until) = phase, now >= until {
             (phase, answers, unusableSnapshots) = (.asking, [], [])
-            hasSearchedHead = false
+            searchedHeads = []
             for peer in peers { ask(peer, .holdings(own.configuration)) }
             if peers.isEmpty { decide() }
         }
@@ -217,6 +221,7 @@ public struct Repair {
 
     mutating func decide() {
         unanswered = []
+        if let irreparable { return awaitRecovery(from: irreparable) }
         // Of two sides of a fork, the one without a quorum stops. Neither copies from the other.
         let opponents = answers.filter { replaced(by: $0.holdings) != nil }
         // The old copy of a founder leads, too, but in a configuration from before this member joined.
@@ -239,6 +244,17 @@ public struct Repair {
             if let plan = inventory.plan(to: end), plan.end.index >= committed { return begin(plan) }
         }
         wait(inventory)
+    }
+
+    /// A leader can replace this member. Without one, its readable data may be the best copy, so it stays up to offer it for a rebuild.
+    private mutating func awaitRecovery(from damage: Damage) {
+        isStuck = true
+        if leader != nil {
+            result = .failure(.damaged(damage))
+        } else if isAlone, now >= began + limits.repairPatience {
+            result = .failure(.lost(Loss(damage)))
+        }
+        endRound("no other member can repair \(damage.summary). This member never votes again in this cluster")
     }
 
     /// This member's committed entries that another member went on without.

@@ -66,8 +66,7 @@ public struct Damage: Error, Sendable, Equatable, CustomStringConvertible {
 
     /// How to go on when a member cannot start. Whether others have its data, the directory alone cannot tell.
     public static let advice = """
-        If a majority of the cluster is running, remove this member and add it again with an empty data directory. If it is \
-        the only member, or the majority is lost, keep this directory: it may be the only copy. 'swiftwater restore' creates a \
-        new cluster from its readable data (docs/operate/recovery.md)
+        For now, keep this directory: it may be the only copy. If 'swiftwater status' shows a leader, remove this member and add it \
+        again with an empty data directory. Otherwise follow the remedy that it prints, or restore a backup (docs/operate/recovery.md)
         """
 }

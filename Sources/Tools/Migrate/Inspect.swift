@@ -66,14 +66,19 @@ extension InspectArguments: Tool {
         guard let repair = try? Repair(failure, in: image, now: .zero) else {
             return "a member cannot start from this directory. \(Damage.advice)"
         }
+        guard repair.irreparable == nil else {
+            return """
+                this member cannot be repaired, and never votes again. Start it as usual: without a quorum, it offers a rebuild from the \
+                readable data. If the cluster has a leader, replace the member (docs/operate/recovery.md)
+                """
+        }
         guard repair.isAlone else {
             return
                 "start the member as usual: it repairs itself from its peers. Do not remove any files, and check the disk"
         }
         return """
             this is the only member of its cluster: keep this directory, it is the only copy. The member starts if every entry is intact, \
-            and otherwise lists the lost entries. It then offers a rebuild; or run 'swiftwater restore' on a backup \
-            (docs/operate/recovery.md)
+            and otherwise lists the lost entries. It then offers a rebuild code, or advises a backup (docs/operate/recovery.md)
             """
     }
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import random
+import re
 import shutil
 import struct
 import time
@@ -93,7 +94,7 @@ def test_a_vanished_last_segment_comes_back_from_the_others():
 def test_the_only_member_misses_its_last_segment_and_says_what_to_do():
     with Store(1) as store:
         true("only member" in lose_last_segment(store, store["n1"]), "inspect does not say that nobody can help")
-        ends(store["n1"], "any entries after", "swiftwater restore")
+        ends(store["n1"], "any entries after", "use the code in the log")
 
 
 def test_members_that_all_lose_their_last_segments_stop_rather_than_serve_less():
@@ -193,6 +194,27 @@ def test_a_member_that_lost_both_copies_of_its_vote_does_not_run_again():
             flip(store["n3"].data / "state", offset)
         store.start(store["n3"])
         ends(store["n3"], "term and vote", "must not vote again", "empty data directory")
+
+
+@pytest.mark.parametrize("founders", [1, 2])
+def test_the_last_member_rebuilds_the_cluster_although_it_has_lost_its_vote(founders):
+    with Store(founders) as store:
+        survivor, state = store["n1"], store["n1"].data / "state"
+        store.start()
+        store.write("k", 20)
+        store.verify()
+        store.kill()
+        overwrite(state, 0, b"\x55" * state.stat().st_size)
+        store.start(survivor)
+        says(survivor, "never votes again", "restart n1 with --recovery-choice rebuild-")
+        if founders == 1:
+            ends(survivor, "term and vote", "use the code in the log")
+        else:
+            survivor.kill()
+        survivor.flags += ["--recovery-choice", re.findall(r"rebuild-\w+", survivor.log())[-1]]
+        store.start(survivor)
+        store.wait_for_leader()
+        store.verify(survivor)
 
 
 def test_the_scrubber_finds_and_replaces_damage_before_anybody_needs_the_data():

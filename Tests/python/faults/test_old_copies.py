@@ -47,6 +47,9 @@ def test_a_member_keeps_and_names_committed_entries_that_the_others_went_on_with
         store.start(leader)
         ends(leader, "continued without entries")
         equal(sum("only-here/" in line for line in store.swiftwater("inspect", leader.data, "--records").stdout.splitlines()), 100)
+        store.kill()
+        store.start(leader)
+        says(leader, "restart n1 with --recovery-choice rebuild-")
 
 
 @pytest.mark.parametrize("transfers, cuts", [(0, False), (2, False), (0, True)], ids=["same_term", "lower_term", "cut_logs"])

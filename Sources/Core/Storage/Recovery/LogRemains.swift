@@ -19,17 +19,20 @@ public struct LogRemains {
     public private(set) var end: LogPosition?
     /// The log once reached at least so far.
     public private(set) var witnessedEntry = LogPosition.start
+    /// A segment of another member's, which the scan has skipped.
+    private(set) var foreignSegment: Damage?
     /// The log fell quiet after that frame.
     public var isEndWitnessed: Bool { witnessed == lastFrame?.sequence }
 
     private let directory: any DirectoryImage
     private let limits: StorageLimits
     private let member: MemberID
-    private let salt: UInt32
+    private let salt: UInt32?
     private var lastFrame: FrameHeader?
     private var witnessed: UInt64 = 0
 
-    init(_ reader: RecoveryReader<some DirectoryImage>, member: MemberID, salt: UInt32) throws(RecoveryFailure) {
+    /// Without the salt, it finds only the entries of intact frames.
+    init(_ reader: RecoveryReader<some DirectoryImage>, member: MemberID, salt: UInt32?) throws(RecoveryFailure) {
         (directory, limits) = (reader.directory, reader.limits)
         self.member = member
         self.salt = salt
@@ -80,6 +83,7 @@ public struct LogRemains {
     /// Finds out which entries are still intact. What the first scan learned about the log's end remains true.
     mutating func scanAgain(_ directory: some DirectoryImage) throws(RecoveryFailure) {
         let fresh = try LogRemains(try RecoveryReader(directory, limits), member: member, salt: salt)
+        if let damage = fresh.foreignSegment { throw .damaged(damage) }
         (index, stretches, isStale) = (fresh.index, fresh.stretches, false)
     }
 
@@ -101,7 +105,8 @@ public struct LogRemains {
         let bytes = try reader.bytes(.segment(segment), 0, Format.framesStart)
         let head = try? SegmentHeader(decoding: bytes)
         if let head, head.member != member {
-            throw .damaged(.segment(segment), at: 0, "it belongs to member \(head.member), and this is \(member)")
+            foreignSegment = Damage(.segment(segment), at: 0, "it belongs to member \(head.member), and this is \(member)")
+            return
         }
         for turn: UInt64 in [0, 1] {
             if let witness = try? Witness(decoding: bytes.sector(at: Witness.place(turn: turn)), member: member) { note(witness) }
@@ -117,7 +122,7 @@ public struct LogRemains {
             case .frame(let header, let entries):
                 frameEnd = offsets.lowerBound + header.extent
                 if header.sequence > newestWitness?.sequence ?? 0 { newestWitness = Witness(header, at: offsets.lowerBound) }
-                takeFormat1(entries, of: header, at: offsets)
+                takeWholeFrame(entries, of: header, at: offsets)
                 note(header, isLast: frameEnd == head?.size || scan.isBlankSector(at: frameEnd))
             case .record(let record):
                 note(record, in: segment, at: offsets)
@@ -138,8 +143,8 @@ public struct LogRemains {
         end = isLast ? LogPosition(index: header.lastIndex, term: header.lastTerm) : nil
     }
 
-    /// Format 1 has one checksum for a whole frame, and only earlier frames tell which entry precedes its first one.
-    private mutating func takeFormat1(_ entries: [Entry], of header: FrameHeader, at offsets: Range<Int>) {
+    /// For entries that only their frame's checksum vouches for. Earlier frames tell which entry precedes the first one.
+    private mutating func takeWholeFrame(_ entries: [Entry], of header: FrameHeader, at offsets: Range<Int>) {
         var previousTerm: Term? = header.firstIndex == 1 ? 0 : nil
         if let lastFrame, lastFrame.sequence + 1 == header.sequence, lastFrame.count > 0, lastFrame.lastIndex.next == header.firstIndex {
             previousTerm = lastFrame.lastTerm

@@ -1,4 +1,5 @@
 import Base
+import LogFormat
 
 /// What a damaged member needs and no member has a whole copy of.
 public struct Loss: Sendable, Equatable, CustomStringConvertible {
@@ -8,6 +9,8 @@ public struct Loss: Sendable, Equatable, CustomStringConvertible {
     public let snapshots: [Index]
     /// The member is the only voter of its cluster.
     public let isAlone: Bool
+    /// Set if the loss is not one of entries or snapshots.
+    private var damage: Damage?
 
     private static let maxNamed = 20
 
@@ -18,7 +21,14 @@ public struct Loss: Sendable, Equatable, CustomStringConvertible {
         self.isAlone = isAlone
     }
 
+    /// The only voter has damage that cannot be repaired.
+    public init(_ damage: Damage) {
+        self.init(entries: [], behind: nil, snapshots: [], isAlone: true)
+        self.damage = damage
+    }
+
     public var summary: String {
+        if let damage { return "the file \(damage.file.name) (\(damage.reason))" }
         var parts = snapshots.map { "the snapshot of entry \($0)" } + entries.prefix(Self.maxNamed).map(Self.name)
         if entries.count > Self.maxNamed { parts.append("\(entries.count - Self.maxNamed) more ranges of entries") }
         if let behind { parts.append("any entries after \(behind)") }
@@ -28,8 +38,8 @@ public struct Loss: Sendable, Equatable, CustomStringConvertible {
     public var description: String {
         """
         \(isAlone ? "this is the only member, and it has no" : "no member has an") intact copy of \(summary). Keep \
-        \(isAlone ? "this directory: it is the only copy" : "the directories of all members"). Rebuild the cluster from \
-        the data before the first lost entry, or restore a backup with 'swiftwater restore' (docs/operate/recovery.md)
+        \(isAlone ? "this directory: it is the only copy" : "the directories of all members"). To rebuild the cluster \
+        from the readable data, use the code in the log above. If there is no code, restore a backup (docs/operate/recovery.md)
         """
     }
 

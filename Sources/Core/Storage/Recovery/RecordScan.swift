@@ -5,7 +5,7 @@ import LogFormat
 /// to no other record.
 struct RecordScan {
     enum Found {
-        /// Only a frame of format 1 comes with its entries, because they have no checksums of their own.
+        /// A frame comes with its entries only if they cannot be checked one by one: in format 1, or without the salt.
         case frame(FrameHeader, entries: [Entry])
         case record(EntryRecord)
         case newerFormat(Int)
@@ -14,7 +14,7 @@ struct RecordScan {
     private let directory: any DirectoryImage
     private let segment: UInt64
     private let member: MemberID
-    private let salt: UInt32
+    private let salt: UInt32?
     /// No frame is longer. The window always reaches this far ahead.
     private let reach: Int
     private var offset: Int
@@ -22,7 +22,7 @@ struct RecordScan {
     private var window = Bytes()
     private var windowStart = 0
 
-    init(_ offsets: Range<Int>, of segment: UInt64, in directory: any DirectoryImage, member: MemberID, salt: UInt32, reach: Int) {
+    init(_ offsets: Range<Int>, of segment: UInt64, in directory: any DirectoryImage, member: MemberID, salt: UInt32?, reach: Int) {
         (offset, end) = (offsets.lowerBound, offsets.upperBound)
         (self.segment, self.directory, self.member, self.salt, self.reach) = (segment, directory, member, salt, reach)
     }
@@ -35,7 +35,7 @@ struct RecordScan {
                 offset += Format.sectorBytes
             } else if isSectorStart, let found = takeFrame() {
                 return (found, start..<offset)
-            } else if window[place] != 0, let (record, next) = EntryRecord.find(at: place, in: window, salt: salt) {
+            } else if let salt, window[place] != 0, let (record, next) = EntryRecord.find(at: place, in: window, salt: salt) {
                 offset = windowStart + next
                 return (.record(record), start..<offset)
             } else {
@@ -74,7 +74,7 @@ struct RecordScan {
             return .newerFormat(version)
         }
         guard header.segment == segment else { return nil }
-        guard header.format == 1 else {
+        guard header.format == 1 || salt == nil else {
             offset += Format.frameHeaderBytes
             return .frame(header, entries: [])
         }

@@ -85,7 +85,8 @@ public enum RecoveryFailure: Error, Sendable, Equatable, CustomStringConvertible
             the other members continued without \(Loss.name(entries)), which this member knows to be committed: one of their \
             directories was rolled back to an older copy, or a disk lost writes. This member is stopping to preserve those \
             entries. 'swiftwater inspect DATA-DIR --records --from \(entries.lowerBound)' lists them. To discard them, replace \
-            this member; to keep them, create a new cluster from this directory with 'swiftwater restore' (docs/operate/recovery.md)
+            this member; to keep them, stop the other members and restart this one, which then offers a rebuild code \
+            (docs/operate/recovery.md)
             """
         case .disk(let error): error.description
         }

@@ -12,6 +12,8 @@ public struct Remains {
     public var log: LogRemains
     /// Ascending. The header is nil when it is damaged, or when the file has another length.
     public private(set) var snapshots: [(index: Index, header: SnapshotHeader?)]
+    /// The directory has lost its term and vote, or has another member's files. No peer can mend that, and nothing may be written.
+    public private(set) var irreparable: Damage?
 
     private let directory: any DirectoryImage
     private let limits: StorageLimits
@@ -19,8 +21,7 @@ public struct Remains {
     private let nextSegment: UInt64
     private var state: StateSlot
 
-    /// Throws when the directory has lost what no other member can give: identity, term or vote. Nil for a directory without a
-    /// member.
+    /// Throws when the identity is lost. Nil for a directory without a member.
     public init?(_ directory: some DirectoryImage, limits: StorageLimits = StorageLimits()) throws(RecoveryFailure) {
         let reader = try RecoveryReader(directory, limits)
         guard let identity = try reader.readIdentity() else { return nil }
@@ -28,12 +29,17 @@ public struct Remains {
         self.directory = directory
         self.limits = limits
         bootstrap = try reader.bootstrap(identity)
-        state = try reader.readState(of: identity.member).slot
-        log = try LogRemains(reader, member: identity.member, salt: state.salt)
+        var slot: StateSlot?
+        var stateDamage: Damage?
+        do { slot = try reader.readState(of: identity.member).slot } catch { stateDamage = try error.damage() }
+        log = try LogRemains(reader, member: identity.member, salt: slot?.salt)
         segments = reader.segments.map(\.number)
         nextSegment = (segments.last ?? 0) + 1
         snapshots = reader.snapshots.map { ($0.index, try? reader.snapshotHeader($0.index, size: $0.bytes, of: identity.member)) }
-        try state.check(lastTerm: max(log.stretches.last?.term ?? 0, snapshots.last?.header?.term ?? 0))
+        let lastTerm = max(log.stretches.last?.term ?? 0, snapshots.last?.header?.term ?? 0)
+        state = slot ?? StateSlot(number: 1, member: identity.member, term: lastTerm, votedFor: nil)
+        do { try state.check(lastTerm: lastTerm) } catch { stateDamage = try error.damage() }
+        irreparable = stateDamage ?? log.foreignSegment
     }
 
     public var term: Term { state.term }
@@ -121,6 +127,14 @@ public struct Remains {
     }
 
     private func removalOfDrafts() throws(DiskError) -> [DiskStep] { try directory.list().filter(\.file.isDraft).map { .remove($0.file) } }
+}
+
+extension RecoveryFailure {
+    /// Throws any other failure.
+    fileprivate func damage() throws(RecoveryFailure) -> Damage {
+        guard case .damaged(let damage) = self else { throw self }
+        return damage
+    }
 }
 
 extension DirectoryImage {

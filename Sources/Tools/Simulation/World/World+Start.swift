@@ -114,6 +114,7 @@ extension World {
             restart(member, after: member.downTime)
         case .fail(let failure):
             if case .disk = failure, member.exitsWithLoss || member.repair != nil { return failDisk(member) }
+            if member.repair?.irreparable != nil, oracle.mayBeLost.contains(member.number) { return stayOut(member, "\(failure)") }
             // A start repairs only once, so new damage ends the process. The next start must repair it.
             if failure.isDamage, member.isDamagedAgain {
                 note(member.number, turningPoint: true, "stops, since its disk was damaged again during the repair")
