@@ -86,6 +86,9 @@ extension World {
             guard !oracle.mayBeLost.contains(member.number), !oracle.decayed.contains(member.number) else { return }
             report("recovery", member, "cannot start though nothing damaged its disk: \(failure)")
         case (.examine, _):
+            if let damage = member.repair?.irreparable, !oracle.mayBeLost.contains(member.number) {
+                report("repair", member, "cannot repair: \(damage.summary)")
+            }
             member.hasRepaired = true
             member.hasExaminedDamage = true
         case (.load, nil): oracle.decayed.remove(member.number)
@@ -114,7 +117,7 @@ extension World {
             restart(member, after: member.downTime)
         case .fail(let failure):
             if case .disk = failure, member.exitsWithLoss || member.repair != nil { return failDisk(member) }
-            if member.repair?.irreparable != nil, oracle.mayBeLost.contains(member.number) { return stayOut(member, "\(failure)") }
+            if member.repair?.irreparable != nil { return stayOut(member, "\(failure)") }
             // A start repairs only once, so new damage ends the process. The next start must repair it.
             if failure.isDamage, member.isDamagedAgain {
                 note(member.number, turningPoint: true, "stops, since its disk was damaged again during the repair")
