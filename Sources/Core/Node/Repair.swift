@@ -249,9 +249,11 @@ public struct Repair {
     /// A leader can replace this member. Without one, its readable data may be the best copy, so it stays up to offer it for a rebuild.
     private mutating func awaitRecovery(from damage: Damage) {
         isStuck = true
-        if leader != nil {
+        // A leader that has just lost its quorum needs a moment to step down.
+        let hasWaited = now >= began + limits.repairPatience
+        if hasWaited, leader != nil {
             result = .failure(.damaged(damage))
-        } else if isAlone, now >= began + limits.repairPatience {
+        } else if hasWaited, isAlone {
             result = .failure(.lost(Loss(damage)))
         }
         endRound("no other member can repair \(damage.summary). This member never votes again in this cluster")
