@@ -252,7 +252,7 @@ import VirtualDisk
         case .oldState: try own.perform([.write(.state, offset: 0, slices: [Bytes(disk(1, [1], committed: 0, term: 1).content(.state))])])
         case .foreignSegment:
             let foreign = try disk(2, [1], committed: 1).content(.segment(1))
-            try own.perform([.create(.segment(9), size: 0), .write(.segment(9), offset: 0, slices: [Bytes(foreign)])])
+            try own.perform([.create(.segment(9), size: foreign.count), .write(.segment(9), offset: 0, slices: [Bytes(foreign)])])
         }
         return own
     }

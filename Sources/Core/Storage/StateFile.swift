@@ -55,8 +55,9 @@ extension RecoveryReader {
         return (slots[limits.sabotage == .olderStateSlot ? 0 : slots.count - 1], damage)
     }
 
-    /// The frame that the log must reach. Nil in a directory of format 1, and before the first frame.
+    /// The frame that the log must reach. Nil without the file, in a directory of format 1, and before the first frame.
     func readStateWitness(of member: MemberID) throws(RecoveryFailure) -> Witness? {
+        guard size(of: .state) != nil else { return nil }
         let copies = try StateFile.blocks.map { (block) throws(RecoveryFailure) in
             try bytes(.state, block + Format.sectorBytes, Format.sectorBytes)
         }

@@ -129,7 +129,7 @@ struct RecoveryReader<Image: DirectoryImage> {
 
     /// The witness in the state file shows whether the last segments are missing.
     func checkEnd(of log: LogReader<Image>, _ member: MemberID) throws(RecoveryFailure) {
-        if size(of: .state) != nil, let witness = try readStateWitness(of: member), witness.sequence > log.sequence {
+        if let witness = try readStateWitness(of: member), witness.sequence > log.sequence {
             throw .damaged(
                 .segment(witness.segment), at: witness.offset,
                 "the end of the log is missing: it continued here with entry \(witness.firstIndex)")
