@@ -66,6 +66,7 @@ extension Sabotage {
         case .campaignsDoNotWait: 42
         case .changeWithoutQuorum, .changeWithoutTrial: 43
         case .lossIgnored, .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .repairSkipsLearners, .lostVoteIgnored: 44
+        case .repairKeepsOldVoters: 44
         case .conversionByMajority, .longestCopyConverted: 44
         case .downloadFromLaggard, .restoredCopyDropped, .restoredMemberRejoins: 23
         case .recycledUnderCopy, .damagedCopyTrimmed: 21
@@ -197,6 +198,7 @@ extension Sabotage {
         case .repairIgnoresTerm: "a repair takes an entry of the right index and another term"
         case .repairDropsCommitted: "a repair cuts the log at an entry that it cannot get, below the commit hint"
         case .repairSkipsLearners: "a repair does not await a learner, although a lost entry may have promoted it"
+        case .repairKeepsOldVoters: "a repair does not join a damaged snapshot head from all copies, and so awaits former voters"
         case .lostVoteIgnored: "a member that lost both copies of its vote goes on without one"
         case .lossIgnored: "a leader does not notice that a follower lost what it had acknowledged"
         case .readBeforeNoop: "a new leader gives out its commit index before its own term's first entry is committed"
@@ -362,7 +364,7 @@ extension Sabotage {
         case .downloadFromLaggard, .restoredCopyDropped, .restoredMemberRejoins, .recycledUnderCopy, .damagedCopyTrimmed: "dissertation 3.8"
         case .logNotSynced: "dissertation 3.8"
         case .backUpTooFew: "dissertation 3.5"
-        case .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .repairSkipsLearners, .lostVoteIgnored:
+        case .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .repairSkipsLearners, .repairKeepsOldVoters, .lostVoteIgnored:
             "Alagappan et al., FAST'18"
         case .lossIgnored: "Swiftwater itself; dissertation 3.8"
         case .readPassesLongEntry: "dissertation 6.4"

@@ -81,6 +81,7 @@
     case repairIgnoresTerm = "repair-ignores-term"
     case repairDropsCommitted = "repair-drops-committed"
     case repairSkipsLearners = "repair-skips-learners"
+    case repairKeepsOldVoters = "repair-keeps-old-voters"
     case lostVoteIgnored = "lost-vote-ignored"
 
     // Snapshots

@@ -1,4 +1,4 @@
-import Base
+@_spi(Sabotage) import Base
 import Consensus
 import Keyspace
 import LogFormat
@@ -25,6 +25,7 @@ extension Repair {
 
     /// The newest snapshot of a damaged member, among those whose heads are unknown, and that this round has not searched yet.
     var snapshotWithUnknownHead: Index? {
+        guard sabotage != .repairKeepsOldVoters else { return nil }
         let damaged = [own] + answers.map(\.holdings).filter { $0.activity == .repairing }
         return damaged.flatMap(\.snapshots).map(\.index).filter { $0 > newestHead && !searchedHeads.contains($0) }.max()
     }

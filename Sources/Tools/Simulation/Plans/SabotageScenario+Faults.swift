@@ -14,6 +14,7 @@ extension Sabotage {
         case .repairTrustsOwnEnd: scenario.damagedLoner(.lastBlocks)
         case .repairDropsCommitted: scenario.damagedLoner(.middle)
         case .repairSkipsLearners: scenario.lostPromotion()
+        case .repairKeepsOldVoters: scenario.decayAfterShrinking()
         case .lostVoteIgnored: scenario.damagedLoner(.bothStates)
         case .repairIgnoresTerm:
             scenario.longMinorities()
@@ -45,6 +46,7 @@ extension Sabotage {
     func adjust(_ workload: inout Workload) {
         switch self {
         case .leaseOutlivesTransfer, .discardedTimeKept: workload.transferEvery = 20
+        case .repairKeepsOldVoters: workload.rate = 100
         case .promiseForgotten:
             // Who lacks a write is elected by nobody who has it.
             workload.rate = 16
@@ -117,6 +119,15 @@ private struct Scenario {
         let member = member()
         add(2_000, .isolate(member, held: false, lasting: .seconds(1)))
         add(2_000, .damage(member, place, down: .milliseconds(100)))
+    }
+
+    /// Two members leave for good. Once only snapshots record that, the disks of the others decay.
+    mutating func decayAfterShrinking() {
+        add(500, .removeServer(5, stopped: true))
+        add(1_000, .removeServer(4, stopped: true))
+        // Each term lengthens the head of a snapshot.
+        for at in stride(from: 1_200, to: 3_000, by: 60) { add(at, .transfer(to: 1 + at / 60 % 3, nil)) }
+        for at in stride(from: 3_500, to: end, by: 1_200) { add(at, .decay(down: .milliseconds(100))) }
     }
 
     /// One disk after another is full for long.

@@ -235,6 +235,7 @@ extension Sabotage {
             .seconds(30)
         case .learnerRefusesVotes, .lossIgnored, .repairTrustsOwnEnd, .repairDropsCommitted, .repairIgnoresTerm, .lostVoteIgnored:
             .seconds(6)
+        case .repairKeepsOldVoters: .seconds(6)
         case _ where isOfInstallation: .milliseconds(1)
         case _ where ailment != nil: Ailment.duration
         case .snapshotOutrun: .seconds(30)

@@ -90,7 +90,11 @@ extension World {
             let others = voters.indices.filter { $0 != place && voters[$0].disk.newestSnapshot == file }
             member.disk.damage(file) { bytes in
                 for _ in 0..<4 {
-                    let offset = Int(member.diskRandom.next(below: UInt64(bytes.count)))
+                    var offset = Int(member.diskRandom.next(below: UInt64(bytes.count)))
+                    // Nothing reads the padding after the header. The head, which has the configuration, takes its share.
+                    if (Format.sectorBytes..<SnapshotHeader.contentStart).contains(offset) {
+                        offset = min(SnapshotHeader.contentStart + offset % 256, bytes.count - 1)
+                    }
                     guard others.contains(where: { flips[$0].allSatisfy { abs($0 - offset) >= reach } }) else { continue }
                     bytes[offset] ^= 0x10
                     flips[place].append(offset)
