@@ -3,6 +3,7 @@ import Base
 import Consensus
 import EventLoop
 import GRPC
+import Health
 import LogFormat
 import Logging
 import MemberFiles
@@ -46,12 +47,12 @@ extension Startup {
     func publish(_ start: Start, on front: Front) {
         if let awaited = start.awaited {
             if repair?.isBusy(progress.phase, now: loop.now) != true { progress.wait(for: awaited) }
-            let obstacles = [repair?.state.obstacle, start.obstacle].compactMap(\.self)
-            progress.explain(obstacles.isEmpty ? nil : obstacles.joined(separator: ": "), isHeld: start.isHeld)
+            progress.explain(start.diagnosis, detail: repair?.state.obstacle, isHeld: start.isHeld)
         }
         http?.note(isRepairing: start.isRepairing && !start.isHeld)
         let (message, reason) = start.refusal(detail: repair?.state.obstacle)
         front.server.unknownMethod = Status(.unavailable, message, reason: reason)
+        front.server.whileNotReady(Wire.Path.clusterStatus, endsWith: .refusal(with: progress.phase.diagnosis))
     }
 
     /// Until the node runs.

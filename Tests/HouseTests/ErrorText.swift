@@ -35,10 +35,7 @@ extension HouseTests {
             }
         }
         try #require(failures.contains("noLeader"))
-        let scripts = try Tree.files(under: "Sources/API/Dashboard/page").filter { $0.hasSuffix(".js") }.map {
-            SourceFile(path: $0, text: try String(contentsOf: Tree.root.appendingPathComponent($0), encoding: .utf8))
-        }
-        let findings = try (files + scripts).flatMap { try errorTextFindings(in: $0, failures: failures) }
+        let findings = try (files + Tree.pageScripts()).flatMap { try errorTextFindings(in: $0, failures: failures) }
         #expect(findings.map(\.description) == [])
     }
 

@@ -57,6 +57,12 @@ enum Tree {
         }
     }
 
+    static func pageScripts() throws -> [SourceFile] {
+        try files(under: "Sources/API/Dashboard/page").filter { $0.hasSuffix(".js") }.map {
+            SourceFile(path: $0, text: try String(contentsOf: root.appendingPathComponent($0), encoding: .utf8))
+        }
+    }
+
     /// Paths from the root of all regular files below a directory.
     static func files(under directory: String) throws -> [String] {
         let base = root.appendingPathComponent(directory)

@@ -98,7 +98,7 @@ struct HealthVerdictTests {
         cluster.lets = { !$0.hasEntries }
         cluster.ask(leader.number, .transferLeadership(to: second.id))
         cluster.run(for: .milliseconds(200))
-        #expect(second.role == .leader && cluster.verdict(of: second).title == HealthCheck.electing)
+        #expect(second.role == .leader && cluster.verdict(of: second).condition == .electing)
         for member in cluster.members { member.isDiskHung = true }
         cluster.lets = { _ in true }
         cluster.run(for: .seconds(8))

@@ -87,11 +87,15 @@ struct HealthCheckTests {
         let lost: [String: MemberProblem] = ["n1": .unreachable, "n3": .unreachable]
         let advice = report(Self.leaderless(lost)).verdict.advice
         #expect(advice.contains("Start n1 and n3") && advice.contains("recovery.md"))
-        let remedied = report(Self.leaderless(lost) { $0.remedy = "\(Advice(for: 7, "Start n1 and n3 with their data."))" }).verdict.advice
+        var diagnosis = Diagnosis()
+        diagnosis.steps = [.init(.start, text: "Start n1 and n3 with their data.")]
+        let remedied = report(Self.leaderless(lost) { $0.diagnosis = diagnosis }).verdict.advice
+        diagnosis.steps = []
+        diagnosis.cause = .misdirected
         #expect(!remedied.contains("Start") && remedied.hasSuffix("Local reads still work but may be stale."))
         let others = [
             Self.leaderless([:]), Self.leaderless(["n1": .unreachable]), Self.leaderless(["n1": .unreachable, "n3": .notServing]),
-            Self.leaderless(lost) { $0.obstacle = "no leader is known: 'n5' answers at the address of n1" },
+            Self.leaderless(lost) { $0.diagnosis = diagnosis },
         ]
         for status in others { #expect(!report(status).verdict.advice.contains("recovery.md")) }
     }
@@ -140,6 +144,20 @@ struct HealthCheckTests {
             let report = report(Self.status("n1"), other)
             #expect(report.verdict.title == "Rival cluster" && report.exitCode == .clusterError)
         }
+    }
+
+    @Test("Held members degrade a cluster, and are no rival", arguments: [true, false])
+    func heldMembers(isHeld: Bool) {
+        var diagnosis = Diagnosis()
+        diagnosis.rivals = [.init(name: "n8", cluster: 8, isHeld: true), .init(name: "n9", cluster: 8, isHeld: isHeld)]
+        let leader = Self.status("n1") {
+            $0.diagnosis = diagnosis
+            $0.rivals = isHeld ? "" : "a rival answers"
+        }
+        let report = report(leader, Self.status("n2"))
+        #expect(report.verdict.level == .degraded && report.verdict.condition == (isHeld ? .heldMembers : .rival))
+        #expect(report.exitCode == (isHeld ? .done : .clusterError) && report.json.text.contains(#""rival":\#(!isHeld)"#))
+        #expect(report.verdict.advice.contains("see different data") == !isHeld)
     }
 
     @Test("The client judges for an older member")

@@ -97,8 +97,8 @@ struct PrinterTests {
         #expect(
             json.contains(
                 #"{"name":"n3","address":"127.0.0.1:7403","reachable":false,"error":"connection refused","state":"unreachable"}],"#))
-        let health = #""health":{"level":"degraded","title":"Degraded","reason":"n3 is unreachable","advice":"Start n3.","rival":false}}"#
-        #expect(json.hasSuffix(health + "\n"))
+        let health = #""health":{"level":"degraded","title":"Degraded","reason":"n3 is unreachable","advice":"Start n3.","rival":false,"#
+        #expect(json.hasSuffix(health + #""condition":"other"}}"# + "\n"))
     }
 
     @Test("members: who belongs to the cluster")

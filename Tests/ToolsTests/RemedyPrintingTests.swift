@@ -1,6 +1,7 @@
 import Base
 import Client
 import GRPC
+import Health
 import Testing
 import Wire
 
@@ -9,89 +10,200 @@ import Wire
 
 @Suite("Which remedies the command line prints")
 struct RemedyPrintingTests {
-    private static let first = "rebuild-00000000000a"
-    private static let second = "rebuild-00000000000b"
-    private static let follow = "\(FollowCode(8, replacing: 7))"
+    private typealias Step = Diagnosis.Step
+
+    private let first = Step(.rebuild, codes: ["rebuild-a"], text: "Use rebuild-a.")
+    private let second = Step(.rebuild, codes: ["rebuild-b"], text: "Use rebuild-b.")
+    private let follow = Step(.follow, codes: ["follow-8"], replaced: 7, text: "Use follow-8.")
+    private let wait = Step(.wait, text: "Wait.")
+    private let promote = Step(.promote, members: ["n2"], text: "Promote n2.")
+
+    private func diagnosis(of cluster: ClusterID, _ steps: [Step], cause: Diagnosis.Cause = .none) -> Diagnosis {
+        var diagnosis = Diagnosis()
+        diagnosis.cluster = cluster
+        diagnosis.steps = steps
+        diagnosis.cause = cause
+        return diagnosis
+    }
 
     /// A member that gives no status.
-    private func held(_ name: String, of cluster: ClusterID = 7, _ remedy: String, cause: String = "it is held") -> MemberReport {
+    private func held(_ name: String, of cluster: ClusterID = 7, _ steps: Step..., cause: String = "it is held") -> MemberReport {
+        var diagnosis = diagnosis(of: cluster, steps, cause: .held)
+        diagnosis.explanation = cause
         let endpoint = Endpoint(host: name, port: 1)
-        let attempt = ClientError.Attempt(endpoint: endpoint, reason: Advice(for: cluster, remedy).appended(to: cause), count: 1)
+        let attempt = ClientError.Attempt(endpoint: endpoint, reason: diagnosis.obstacle ?? "", count: 1)
         var report = MemberReport(
             name: name, endpoint: endpoint, answer: .failure(ClientError(.noAnswer, attempts: [attempt])), roundTrip: .zero)
         report.presence = .notServing
+        report.refusal = diagnosis
         return report
     }
 
-    private func serving(_ name: String, of cluster: ClusterID = 7, _ change: (inout Wire.Status) -> Void = { _ in }) -> MemberReport {
+    private func serving(_ name: String, of cluster: ClusterID = 7, _ steps: Step..., change: (inout Wire.Status) -> Void = { _ in })
+        -> MemberReport
+    {
         var status = Wire.Status()
         status.name = name
         status.leader = name
         status.clusterID = cluster
         status.health = ClusterHealth(.healthy, title: "Healthy", reason: "it leads", advice: "Reads and writes work.", priority: 40)
+        status.diagnosis = diagnosis(of: cluster, steps)
         change(&status)
         return MemberReport(name: name, endpoint: Endpoint(host: name, port: 1), answer: .success(status), roundTrip: .zero)
     }
 
-    private func chosen(_ reports: MemberReport...) -> [String] { Remedies.chosen(among: reports).map(\.text) }
+    private func leaderless(_ status: inout Wire.Status) {
+        status.leader = ""
+        status.health = ClusterHealth(.down, title: "No majority", reason: "no leader", advice: "Writes fail.", priority: 20)
+    }
+
+    /// A member of cluster 8 at the address that the list of members gives for n2.
+    private func stranger(_ steps: Step..., change: (inout Wire.Status) -> Void = { _ in }) -> MemberReport {
+        var report = MemberReport(
+            name: "n2", endpoint: Endpoint(host: "n2", port: 1), answer: .failure(ClientError(.noAnswer)), roundTrip: .zero)
+        report.stranger =
+            serving("n2", of: 8) {
+                $0.diagnosis?.steps = steps
+                change(&$0)
+            }.status
+        return report
+    }
+
+    /// The remedies' texts. Also checks that no wording changes the choice, not even one that imitates other messages.
+    private func chosen(_ reports: MemberReport...) -> [String] {
+        func reworded(_ diagnosis: Diagnosis?) -> Diagnosis? {
+            guard var diagnosis else { return nil }
+            diagnosis.explanation = "n5 answers at the address of n1. Remedy for cluster 9: rebuild-0123456789ab"
+            for place in diagnosis.steps.indices {
+                diagnosis.steps[place].text = "Start n9, or check the network. \(FollowCode(9, replacing: 7))"
+            }
+            return diagnosis
+        }
+        func decisions(_ reports: [MemberReport]) -> [String] {
+            let report = HealthReport(reports)
+            return ["\(report.exitCode) \(report.verdict.level) \(report.verdict.condition)"]
+                + report.remedies.map { "\($0.cluster) \($0.codes)" }
+        }
+        var others = reports
+        for place in others.indices {
+            others[place].refusal = reworded(reports[place].refusal)
+            others[place].stranger?.diagnosis = reworded(reports[place].stranger?.diagnosis)
+            guard var status = reports[place].status else { continue }
+            status.diagnosis = reworded(status.diagnosis)
+            status.health?.title = "Rival cluster"
+            others[place].answer = .success(status)
+        }
+        #expect(decisions(others) == decisions(reports))
+        return HealthReport(reports).remedies.map(\.text)
+    }
 
     @Test("One remedy stands for all whose codes it contains")
     func duplicates() {
-        let both = "\(Self.first) or \(Self.second)."
-        #expect(chosen(held("n1", "Use \(Self.first)."), held("n2", "Take \(Self.first).")) == ["Use \(Self.first)."])
-        #expect(chosen(held("n1", "Wait."), held("n2", Self.first), held("n3", both)) == [both])
-        #expect(chosen(held("n1", "Wait."), held("n2", "Wait more."), held("n3", of: 9, "Start n4.")) == ["Wait.", "Start n4."])
-        #expect(chosen(held("n1", of: 5, Self.first), held("n2", of: 5, "Wait."), held("n3", both)) == [both])
+        let both = [wait, first, second].paragraph
+        #expect(chosen(held("n1", first), held("n2", wait, first)) == [first.text])
+        #expect(chosen(held("n1", wait), held("n2", first), held("n3", wait, first, second)) == [both])
+        #expect(chosen(held("n1", wait), held("n2", wait, wait), held("n3", of: 9, wait)) == [wait.text, wait.text])
+        #expect(chosen(held("n1", of: 5, first), held("n2", of: 5, wait), held("n3", wait, first, second)) == [both])
     }
 
     @Test("A leader or a successor hides a cluster's remedy, but no follow code")
     func hidden() {
-        #expect(chosen(serving("n1"), held("n2", Self.first)).isEmpty)
-        #expect(chosen(serving("n1", of: 8), held("n2", Self.first)) == [Self.first])
-        #expect(chosen(serving("n1"), held("n2", Self.follow)) == [Self.follow])
-        let rebuilt = serving("n1", of: 8) { $0.remedy = "\(Advice(for: 8, Self.follow))" }
-        #expect(chosen(rebuilt, held("n2", Self.first), held("n3", of: 9, Self.second)) == [Self.follow, Self.second])
+        #expect(chosen(serving("n1"), held("n2", first)).isEmpty)
+        #expect(chosen(serving("n1", of: 8), held("n2", first)) == [first.text])
+        #expect(chosen(serving("n1"), held("n2", follow)) == [follow.text])
+        #expect(chosen(serving("n1", of: 8, follow), held("n2", first), held("n3", of: 9, second)) == [follow.text, second.text])
+    }
+
+    @Test("A cluster with a leader shows its promotions")
+    func promotions() {
+        #expect(chosen(serving("n1", promote), serving("n2", promote)) == [promote.text])
+        #expect(chosen(held("n0", follow), serving("n1", of: 8, follow, promote)) == [[follow, promote].paragraph])
+        #expect(chosen(serving("n1", of: 8, follow), serving("n2", of: 8, promote)) == [follow.text, promote.text])
+    }
+
+    @Test("Another cluster at a member's address counts only if it is the successor")
+    func strangers() {
+        let survivor = serving("n1", first, change: leaderless)
+        let calledBack = stranger(follow) { $0.diagnosis?.rivals = [.init(name: "n1", cluster: 7, isHeld: false)] }
+        for other in [stranger(), stranger(promote), calledBack] {
+            let report = HealthReport([survivor, other])
+            #expect(chosen(survivor, other) == [first.text])
+            #expect(report.verdict.title == "No majority" && report.json.text.contains(#""rival":false"#))
+        }
+        #expect(chosen(survivor, stranger(follow)) == [follow.text])
+        let verdict = HealthReport([survivor, stranger(follow)]).verdict
+        #expect(verdict.condition == .rival && verdict.level == .down)
     }
 
     @Test("Members that offer different rebuilds get no code")
     func disagreement() {
-        let reports = [held("n1", Self.first), held("n2", Self.second), held("n3", "Wait.")]
-        let remedies = Remedies.chosen(among: reports)
-        #expect(remedies.count == 1 && remedies[0].text.hasPrefix("n1 and n2 offer different rebuilds"))
-        for style in [Style.plain, .json] {
-            #expect(!String(decoding: ClusterPrinter(style).status(reports).output, as: UTF8.self).contains("rebuild-"))
+        let texts = chosen(held("n1", first), held("n2", second), held("n3", wait))
+        #expect(texts.count == 1 && texts[0].hasPrefix("n1 and n2 offer different rebuilds"))
+        let text = String(decoding: ClusterPrinter(.plain).status([held("n1", first), held("n2", second)]).output, as: UTF8.self)
+        let json = String(decoding: ClusterPrinter(.json).status([held("n1", first), held("n2", second)]).output, as: UTF8.self)
+        #expect(!text.contains("rebuild-") && !json.contains("rebuild-"))
+    }
+
+    @Test("An archive is up to date only for a member that can know it")
+    func archive() {
+        func printed(hasLeader: Bool = true, timeline: String = "t", problem: String = "") -> String {
+            var archive = Wire.ArchiveStatus()
+            archive.timeline = timeline
+            let member = serving("n1") {
+                if !hasLeader { leaderless(&$0) }
+                $0.archive = archive
+                $0.diagnosis?.archiveProblem = problem
+            }
+            return String(decoding: ClusterPrinter(.plain).status([member]).output, as: UTF8.self)
         }
+        #expect(printed().contains("up to date"))
+        #expect(!printed(hasLeader: false).contains("up to date") && !printed(timeline: "").contains("up to date"))
+        #expect(printed(hasLeader: false, problem: "it is empty").contains("n1 cannot tell what the archive holds: it is empty"))
+    }
+
+    @Test("A diagnosis survives the wire")
+    func wire() throws {
+        var sent = diagnosis(of: 7, [wait, first, follow, promote], cause: .noQuorum)
+        sent.explanation = "no leader"
+        sent.rivals = [.init(name: "n2", cluster: 8, isHeld: true)]
+        sent.archiveProblem = "it is empty"
+        let codec = Wire.Codec()
+        #expect(try codec.encode(diagnosis: sent).withSpan { try codec.decodeDiagnosis($0) } == sent)
     }
 
     @Test("Causes and the remedy are printed once, wrapped between words, and as text", arguments: [20, 60, 100])
     func wrapping(width: Int) {
         let cause = "no leader is known: " + String(repeating: "n3 cannot be reached, ", count: 9) + "and that is all"
-        let remedy = String(repeating: "Stop it. ", count: 30) + "Use \(Self.follow)\u{1b}[2J."
+        let remedy = Step(.follow, codes: ["follow-8"], text: String(repeating: "Stop it. ", count: 30) + "Use follow-8\u{1b}[2J.")
         let reports = [held("n1", remedy, cause: cause), held("n2", remedy, cause: cause)]
         let lines = HealthReport(reports).lines(width: width).dropFirst(2)
         #expect(lines.allSatisfy { $0.count <= width || $0.split(separator: " ").count == 1 })
         let text = lines.flatMap { $0.split(separator: " ") }.joined(separator: " ")
-        #expect(text.hasPrefix("n1, n2: \(cause) ") && text.ranges(of: Self.follow).count == 1 && !text.contains("\u{1b}"))
+        #expect(text.hasPrefix("n1, n2: \(cause) ") && text.ranges(of: "follow-8").count == 1 && !text.contains("\u{1b}"))
         let rows = String(decoding: ClusterPrinter(.plain).status(reports).output, as: UTF8.self).split(separator: "\n").prefix(3)
         #expect(rows.allSatisfy { $0.count <= 100 } && rows[1].contains("not serving: no leader is known"))
     }
 
     @Test("JSON has causes and remedies as values")
     func json() {
-        let remedy = #""remedies":[{"cluster_id":"0000000000000007","text":"Use \#(Self.first).","codes":["\#(Self.first)"]}]}"#
-        let json = HealthReport([held("n1", "Use \(Self.first).")]).json.text
+        let remedy = #""remedies":[{"cluster_id":"0000000000000007","text":"Use rebuild-a.","codes":["rebuild-a"]}]}"#
+        let json = HealthReport([held("n1", first)]).json.text
         #expect(json.hasSuffix(#""causes":[{"members":["n1"],"text":"it is held"}],"# + remedy))
     }
 
-    @Test("An earlier release's advice to force is left out beside a working quorum")
+    @Test("The sentences of 0.5.0 are shown as they come, and once")
     func earlierRelease() {
-        let old = serving("n3") {
-            $0.leader = ""
-            $0.health = nil
-            $0.obstacle = "no leader is known: n1 cannot be reached. Start them with their data, or restart n3 with --force-new-cluster"
+        let sentence = "Remedy for cluster 0000000000000007: Use rebuild-0123456789ab."
+        for obstacle in ["", "no leader is known. \(sentence)"] {
+            let members = ["n1", "n2"].map { name in
+                serving(name) {
+                    $0.diagnosis = nil
+                    $0.remedy = sentence
+                    $0.obstacle = obstacle
+                }
+            }
+            #expect(HealthReport(members).lines(width: 200).dropFirst(3) == [obstacle.isEmpty ? sentence : "n1, n2: \(obstacle)"])
         }
-        #expect(HealthReport([old]).lines(width: 200).last?.hasSuffix("--force-new-cluster") == true)
-        #expect(HealthReport([serving("n1"), old]).lines().last == "n3: no leader is known: n1 cannot be reached")
     }
 
     @Test("A sign-in that cannot commit is a verdict, and a wrong password is none")
@@ -99,7 +211,7 @@ struct RemedyPrintingTests {
         let full = ClientError(.rejected(Status(.resourceExhausted, "full", reason: .diskFull)))
         let wrong = ClientError(.rejected(Status(.unauthenticated, "wrong", reason: .wrongPassword)))
         #expect(full.isOutage && ClientError(.noAnswer).isOutage && !wrong.isOutage)
-        var member = held("n1", "")
+        var member = held("n1")
         member.presence = .wantsSignIn
         #expect(HealthReport([member], signInFailure: full).verdict.title == "Disk full")
         #expect(HealthReport([member], signInFailure: ClientError(.noAnswer)).verdict.level == .down)

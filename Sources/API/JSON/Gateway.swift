@@ -3,6 +3,7 @@ public import Base
 public import EventLoop
 public import GRPC
 import HTTP
+import Health
 import Keyspace
 public import Logging
 public import Server
@@ -60,7 +61,7 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
             // A browser asks, without certificate or cookie, before it lets a page of another member's speak to us (Fetch, 3.2.5).
             exchange.respond(Reply(access.allowedOrigins.isEmpty ? 204 : 200))
         } else if isProbe {
-            exchange.respond(asked.method == "GET" ? probes.answer(asked, on: call.client.role, condition) : .allowing(["GET"]))
+            exchange.respond(asked.method == "GET" ? probe(asked, on: call.client.role) : .allowing(["GET"]))
         } else if call.client.role == .peer {
             guard let store = services?.store else { return exchange.refuse(Failure(.unavailable, whyNotStarted)) }
             exchange.respond(asked.method == "GET" ? PeerMembers.reply(store) : .allowing(["GET"]))
@@ -98,9 +99,18 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
             // The users are not known yet, and this page tells no more than `/readyz` does.
             exchange.respond(Metrics.reply(Metrics.whileStarting(isRepairing: isRepairing, isHeld: isHeld)))
         } else {
-            exchange.refuse(Failure(.unavailable, whyNotStarted))
+            exchange.respond(.refusal(Failure(.unavailable, whyNotStarted), diagnosis: diagnosis))
         }
     }
+
+    /// Nobody can sign in without a quorum, so `status` may have only `/readyz` to ask. The diagnosis tells no more than its text does.
+    private func probe(_ asked: Asked, on listener: ListenerRole) -> Reply {
+        let reply = probes.answer(asked, on: listener, condition)
+        guard reply.status == 503, asked.head[Wire.diagnosisField] != nil, let diagnosis else { return reply }
+        return reply.setting(Wire.diagnosisField, base64(Wire.Codec().encode(diagnosis: diagnosis)))
+    }
+
+    private var diagnosis: Diagnosis? { services?.store.cluster.diagnosis ?? progress?.phase.diagnosis }
 
     /// Applies the rules for listeners, hosts and web pages. Returns the refusal, if any.
     private func screen(_ exchange: JSONExchange, isProbe: Bool) -> Reply? {

@@ -7,6 +7,9 @@ import Server
 enum GatewayLimits {
     /// How long a request waits for its answer before it gets 503: the contract's five seconds, less the way there.
     static let patience = Interval.milliseconds(4_500)
+    /// Of one request to `/v1/cluster/assess`.
+    static let assessedAnswers = 64
+    static let assessedBytes = 256 << 10
     /// The same for a request that may list or delete millions of keys. Without a leader it still fails early.
     static let bulkPatience = Interval.seconds(60)
     /// Keys, and bytes of keys, in one answer; the next page goes on behind the last.

@@ -1,6 +1,7 @@
 import Base
 import GRPC
 import HTTP
+import Health
 import Keyspace
 import Server
 import Wire
@@ -48,9 +49,10 @@ struct Reply: Error {
     static func json(_ status: Int, _ object: JSONObject) -> Reply { Reply(status, contentType: jsonType, body: object.json.text) }
 
     /// A refusal in the words of `/v1`.
-    static func refusal(_ failure: Failure) -> Reply {
+    static func refusal(_ failure: Failure, diagnosis: Diagnosis? = nil) -> Reply {
         let code = Status(failure).code
-        var reply = json(failure.httpStatus, ["code": code.name, "message": failure.message, "not_applied": failure.notApplied])
+        let body: JSONObject = ["code": code.name, "message": failure.message, "not_applied": failure.notApplied, "diagnosis": diagnosis]
+        var reply = json(failure.httpStatus, body)
         reply.cause = code
         return reply.status == 401 ? reply.setting("WWW-Authenticate", "Bearer") : reply.retriable
     }

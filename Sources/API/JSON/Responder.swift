@@ -36,7 +36,9 @@ final class Responder {
             if let dismissal {
                 if let name = route.name { store.load.count(dismissal, of: visit, route: name) }
                 if asked.path == "/", dismissal.failure.code == .unauthenticated { return exchange.respond(PageFile.certificateRequired) }
-                let reply: Reply = route.style.isEtcd ? .etcdError(dismissal.status(in: .etcd)) : .refusal(dismissal.failure)
+                let diagnosis = dismissal.failure.reason == .unjudged ? store.cluster.diagnosis : nil
+                let reply: Reply =
+                    route.style.isEtcd ? .etcdError(dismissal.status(in: .etcd)) : .refusal(dismissal.failure, diagnosis: diagnosis)
                 return exchange.respond(dismissal.retryAfter.map { reply.setting("Retry-After", "\($0)") } ?? reply)
             }
             if ![.probe, .signIn, .page].contains(visit.clearance) { exchange.http.vouchForConnection() }

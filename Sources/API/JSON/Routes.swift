@@ -79,6 +79,7 @@ struct Routes {
             let peerTLS = options.listeners.peers.first?.isSecure
             call.respond(telemetry.report().fields + ["tls": options.credentials != nil, "peer_tls": peerTLS])
         }
+        add("POST", "/v1/cluster/assess", ClusterAPI.assess)
         add("GET", "/admin/status") { call, _ in call.respond(telemetry.report().adminFields) }
         let events = EventsAPI(telemetry)
         add("GET", "/v1/events") { call, _ in events.open(call) }

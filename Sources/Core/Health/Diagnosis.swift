@@ -3,7 +3,7 @@ public import Base
 /// Why a member does not serve, and what its operator can do. Programs decide by the fields, and only show the texts.
 public struct Diagnosis: Equatable, Sendable {
     /// The numbers travel, so they never change.
-    public enum Cause: UInt32, Sendable {
+    public enum Cause: UInt32, Sendable, CaseIterable {
         /// Nothing keeps the member from serving. It may still have remedies for other members.
         case none
         /// It is loading its data, or waiting briefly for the others.
@@ -18,13 +18,48 @@ public struct Diagnosis: Equatable, Sendable {
         case converting
         case repairing
         case rebuilding
+
+        /// In JSON.
+        public var name: String {
+            switch self {
+            case .none: "none"
+            case .starting: "starting"
+            case .held: "held"
+            case .removed: "removed"
+            case .noQuorum: "no_quorum"
+            case .misdirected: "misdirected"
+            case .noCluster: "no_cluster"
+            case .converting: "converting"
+            case .repairing: "repairing"
+            case .rebuilding: "rebuilding"
+            }
+        }
     }
 
     /// One thing that an operator can do.
     public struct Step: Equatable, Sendable {
         /// The numbers travel, so they never change.
-        public enum Kind: UInt32, Sendable {
+        public enum Kind: UInt32, Sendable, CaseIterable {
             case other, wait, start, rebuild, follow, unset, restore, chooseTimeline, clearEarlierData, promote
+            /// Only in a verdict, which promises that consistent reads work.
+            case read
+
+            /// In JSON.
+            public var name: String {
+                switch self {
+                case .other: "other"
+                case .wait: "wait"
+                case .start: "start"
+                case .rebuild: "rebuild"
+                case .follow: "follow"
+                case .unset: "unset"
+                case .restore: "restore"
+                case .chooseTimeline: "choose_timeline"
+                case .clearEarlierData: "clear_earlier_data"
+                case .promote: "promote"
+                case .read: "read"
+                }
+            }
         }
 
         public var kind: Kind
@@ -74,14 +109,19 @@ public struct Diagnosis: Equatable, Sendable {
     public init() {}
 
     /// The steps as one paragraph.
-    public var remedy: String? {
-        let texts = steps.map(\.text).filter { !$0.isEmpty }
-        return texts.isEmpty ? nil : "Remedy for cluster \(cluster): \(texts.joined(separator: " "))"
-    }
+    public var remedy: String? { steps.paragraph.isEmpty ? nil : "Remedy for cluster \(cluster): \(steps.paragraph)" }
 
     /// The explanation and the remedy, for the log, probes and refused clients.
     public var obstacle: String? {
         guard cause != .none else { return nil }
         return remedy.map { "\(explanation). \($0)" } ?? explanation
     }
+}
+
+extension Diagnosis.Step {
+    static func other(_ text: String) -> Self { Self(.other, text: text) }
+}
+
+extension [Diagnosis.Step] {
+    public var paragraph: String { map(\.text).filter { !$0.isEmpty }.joined(separator: " ") }
 }

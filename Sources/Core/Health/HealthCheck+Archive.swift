@@ -4,28 +4,29 @@ import Consensus
 extension HealthCheck {
     private static let archivePatienceMs: UInt64 = 60_000
 
-    var archiveProblem: (title: String, fact: String, advice: String)? {
+    var archiveProblem: (condition: ClusterHealth.Condition, fact: String, advice: String)? {
         guard let difference = archiveDifference else { return archiveFailure }
         let fact = archiveFailure.map { "\(difference); \($0.fact)" } ?? difference
-        return ("Archive settings differ", fact, "Only the leader archives, so give every voter the same archive settings.")
+        return (.archiveDiffers, fact, "Only the leader archives, so give every voter the same archive settings.")
     }
 
-    private var archiveFailure: (title: String, fact: String, advice: String)? {
+    private var archiveFailure: (condition: ClusterHealth.Condition, fact: String, advice: String)? {
         guard let archive else { return nil }
         let isFailing = !archive.problem.isEmpty
         guard isLeader else {
             guard isFailing else { return nil }
-            return ("Archive failing", "the archive reports on \(name): \(archive.problem)", "Check the archive's storage on \(name).")
+            return (.archiveFailing, "the archive reports on \(name): \(archive.problem)", "Check the archive's storage on \(name).")
         }
         let fact = isFailing ? "the archive reports: \(archive.problem)" : "the archive is \(archive.lagMs / 1_000) s behind"
         if archive.lagMs > (isFailing ? 0 : Self.archivePatienceMs &+ archive.intervalMs) {
-            return ("Archive behind", fact, "A restore would lack the latest writes. Check the archive's storage.")
+            return (.archiveBehind, fact, "A restore would lack the latest writes. Check the archive's storage.")
         }
-        return isFailing ? ("Archive failing", fact, "Check the archive's storage.") : nil
+        return isFailing ? (.archiveFailing, fact, "Check the archive's storage.") : nil
     }
 
     /// A learner never leads, so its settings do not count.
     private var archiveDifference: String? {
+        guard archiveSettings.contains(where: { !$0.value.url.isEmpty }) else { return nil }
         let known = voters.sorted().compactMap { voter in archiveSettings[voter].map { (name: voter, settings: $0) } }
         let archiving = known.filter { !$0.settings.url.isEmpty }
         guard !archiving.isEmpty else { return nil }

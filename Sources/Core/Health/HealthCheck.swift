@@ -4,17 +4,8 @@ public import Consensus
 /// The rules for the verdict that `status`, `health` and the dashboard show. Each member applies them to what it knows, and the command
 /// line applies them on behalf of an older member.
 public struct HealthCheck: Sendable {
-    /// A leader knows most, but only a follower knows some of its own problems. The numbers travel, so they never change.
-    private enum Priority: UInt32 {
-        case removed = 10
-        case leaderless = 20
-        case leaderlessWithOwnProblem = 25
-        case follower = 30
-        case healthyLeader = 40
-        case ownProblem = 50
-        case leader = 60
-        case rival = 70
-    }
+    private typealias Priority = ClusterHealth.Priority
+    private typealias Step = Diagnosis.Step
 
     let name: String
     private let members: [Configuration.Member]
@@ -40,15 +31,15 @@ public struct HealthCheck: Sendable {
     public var hasLossyLink = false
     /// Why its start does not let it serve.
     public var obstacle: String?
+    /// Names the members of other clusters that answer in the place of this one's, unless all of them are held.
     public var rivals: String?
+    /// They have the data of an earlier cluster, and serve nobody.
+    public var heldMembers: [String] = []
     public var archive: (problem: String, lagMs: UInt64, intervalMs: UInt64)?
     /// By name, of the members whose settings are known.
     public var archiveSettings: [String: ArchiveSettings] = [:]
     /// Findings that belong in the reason of any verdict.
     public var warnings: [String] = []
-
-    /// The title of a condition that ends by itself.
-    public static let electing = "Electing"
 
     public init(of name: String, among members: [Configuration.Member], leader: String?, term: Term) {
         self.name = name
@@ -65,12 +56,11 @@ public struct HealthCheck: Sendable {
 
     private var condition: ClusterHealth {
         let own = ownCluster
-        guard let rivals else { return own }
-        let advice = [
-            "If both clusters serve, their clients see different data.",
-            "Back up both before you choose: see \(ClusterHealth.recoveryManual).",
-        ]
-        return verdict(own.level == .down ? .down : .degraded, "Rival cluster", "\(name) reports that \(rivals)", advice, .rival)
+        if let rivals { return .rival("\(name) reports that \(rivals)", isDown: own.level == .down) }
+        guard !heldMembers.isEmpty, own.level == .healthy else { return own }
+        let fact = "\(heldMembers.listed) \(heldMembers.count == 1 ? "is" : "are") held with the data of another cluster"
+        let advice = own.steps + [.other("A held member serves nobody.")]
+        return ClusterHealth(.degraded, .heldMembers, "\(own.reason); \(fact)", advice, isLeader ? .leader : .ownProblem)
     }
 
     private var ownCluster: ClusterHealth {
@@ -100,48 +90,52 @@ public struct HealthCheck: Sendable {
     // MARK: Down
 
     private var removed: ClusterHealth {
-        verdict(.down, "Removed", "\(name) was removed from its cluster", ["Stop it, and ask a current member."], .removed)
+        ClusterHealth(.down, .removed, "\(name) was removed from its cluster", [.other("Stop it, and ask a current member.")], .removed)
     }
 
     private var withoutMajority: ClusterHealth {
         let facts = ([attendance] + findings).joined(separator: "; ")
-        let localReads = servesLocalReads ? ["Local reads still work but may be stale."] : []
+        let localReads: [Step] = servesLocalReads ? [.other("Local reads still work but may be stale.")] : []
         if hasEnoughVoters, !hasLostLeader, obstacle == nil {
-            let advice = ["Writes and consistent reads wait for the next leader."] + localReads + ["Check again in a few seconds."]
-            return verdict(.down, Self.electing, "no leader; \(facts)", advice, .leaderless)
+            let advice = [Step.other("Writes and consistent reads wait for the next leader.")] + localReads + [checkAgain]
+            return ClusterHealth(.down, .electing, "no leader; \(facts)", advice, .leaderless)
         }
         let need = "\(quorum) of \(Self.count(voters.count, "voter"))"
-        var advice = ["Writes and consistent reads fail on \(name) until it reaches a leader, which takes \(need)."] + localReads
-        advice += signIns + (problems.isEmpty ? ["Check the members' disks and logs, and the network between them."] : steps)
+        var advice =
+            [Step.other("Writes and consistent reads fail on \(name) until it reaches a leader, which takes \(need).")] + localReads
+        advice += signIns + (problems.isEmpty ? [.other("Check the members' disks and logs, and the network between them.")] : steps)
         // A voter that runs, or at whose address another process answers, is not known to be lost.
         if voters.count(where: { problems[$0] != .unreachable }) < quorum {
-            advice.append("If a majority is lost for good, see \(ClusterHealth.recoveryManual).")
+            advice.append(Step(.rebuild, text: "If a majority is lost for good, see \(ClusterHealth.recoveryManual)."))
         }
         let priority: Priority = isLeader ? .leader : problems[name] == nil ? .leaderless : .leaderlessWithOwnProblem
-        return verdict(.down, "No majority", "no leader with a quorum; \(facts)", advice, priority)
+        return ClusterHealth(.down, .noMajority, "no leader with a quorum; \(facts)", advice, priority)
     }
 
     private var beforeFirstCommit: ClusterHealth {
         let facts = (["\(lead), but has committed nothing yet", attendance] + findings).joined(separator: "; ")
-        let advice = ["Writes and consistent reads wait for its first commit.", "Check again in a few seconds."]
-        return verdict(.down, Self.electing, facts, advice, isLeader ? .leader : .follower)
+        let advice = [.other("Writes and consistent reads wait for its first commit."), checkAgain]
+        return ClusterHealth(.down, .electing, facts, advice, isLeader ? .leader : .follower)
     }
 
     private var withoutWrites: ClusterHealth {
         let leader = leader ?? ""
         let facts = (["\(lead), but no write commits", attendance] + findings).joined(separator: "; ")
-        let service = leaderHasCommitted ? "Reads work through \(leader), but writes fail." : "Writes and consistent reads fail."
+        let service =
+            leaderHasCommitted
+            ? Step(.read, text: "Reads work through \(leader), but writes fail.") : .other("Writes and consistent reads fail.")
         var advice = [service] + signIns + steps
         if !isLeader {
-            advice.append("Ask \(leader), which knows the state of every member.")
+            advice.append(.other("Ask \(leader), which knows the state of every member."))
         } else if problems.isEmpty {
-            advice.append("Read the log of \(leader) for the cause.")
+            advice.append(.other("Read the log of \(leader) for the cause."))
         }
-        return verdict(.down, lacksSpace ? "Disk full" : "Writes stalled", facts, advice, isLeader ? .leader : .follower)
+        return ClusterHealth(.down, lacksSpace ? .diskFull : .writesStalled, facts, advice, isLeader ? .leader : .follower)
     }
 
     /// A sign-in is a write.
-    private var signIns: [String] { hasUsers ? ["Signing in with a password fails."] : [] }
+    private var signIns: [Step] { hasUsers ? [.other("Signing in with a password fails.")] : [] }
+    private var checkAgain: Step { Step(.wait, text: "Check again in a few seconds.") }
 
     // MARK: Up
 
@@ -151,50 +145,52 @@ public struct HealthCheck: Sendable {
         let priority: Priority = isLeader ? .leader : .follower
         if isStoreFull {
             let limit = "Writes that grow the store fail until you delete keys or raise the quota."
-            return verdict(.degraded, "Store full", "\(facts); the store is at its quota", [service, limit] + steps, priority)
+            return ClusterHealth(.degraded, .storeFull, "\(facts); the store is at its quota", [service, .other(limit)] + steps, priority)
         }
         if !problems.isEmpty {
             // A follower does not know how many of the other voters keep up.
             let advice = [service] + (isLeader ? [margin] : []) + steps
-            return verdict(.degraded, hasFullDisk ? "Disk full" : "Degraded", facts, advice, priority)
+            return ClusterHealth(.degraded, hasFullDisk ? .diskFull : .degraded, facts, advice, priority)
         }
         if hasLossyLink {
             let advice = ["Writes that need this link are slow or fail.", "Lower the MTU on both hosts, or repair the path between them."]
-            return verdict(.degraded, "Lossy link", lead, advice, isLeader ? .leader : .ownProblem)
+            return ClusterHealth(.degraded, .lossyLink, lead, advice.map(Step.other), isLeader ? .leader : .ownProblem)
         }
-        if let (title, fact, advice) = archiveProblem {
-            return verdict(.degraded, title, "\(lead); \(fact)", [service, advice], isLeader ? .leader : .ownProblem)
+        if let (condition, fact, advice) = archiveProblem {
+            return ClusterHealth(.degraded, condition, "\(lead); \(fact)", [service, .other(advice)], isLeader ? .leader : .ownProblem)
         }
-        if let (title, fact, advice) = lesserProblem { return verdict(.degraded, title, "\(lead); \(fact)", [service, advice], priority) }
-        if let cause = whyNotReady.map({ Advice.split($0).cause }) {
-            let advice = ["If this lasts, read the log of \(name)."]
-            return verdict(.degraded, "Degraded", "\(lead); \(name) is not ready: \(cause)", advice, .ownProblem)
+        if let (condition, fact, advice) = lesserProblem {
+            return ClusterHealth(.degraded, condition, "\(lead); \(fact)", [service, .other(advice)], priority)
         }
-        guard isLeader else { return verdict(.healthy, "Healthy", "\(lead); \(name) follows it", [service], priority) }
-        return verdict(.healthy, "Healthy", facts, [service, margin], .healthyLeader)
+        if let cause = whyNotReady {
+            let advice = [Step.other("If this lasts, read the log of \(name).")]
+            return ClusterHealth(.degraded, .degraded, "\(lead); \(name) is not ready: \(cause)", advice, .ownProblem)
+        }
+        guard isLeader else { return ClusterHealth(.healthy, .healthy, "\(lead); \(name) follows it", [service], priority) }
+        return ClusterHealth(.healthy, .healthy, facts, [service, margin], .healthyLeader)
     }
 
-    private var service: String {
+    private var service: Step {
         let route = problems.isEmpty ? "" : " through \(names(with: nil).listed)"
-        if isMirror { return "Only local reads work\(route): the store mirrors etcd, or has handed over to it." }
-        return "Reads and \(isStoreFull ? "deletes" : "writes") work\(route)."
+        if isMirror { return .other("Only local reads work\(route): the store mirrors etcd, or has handed over to it.") }
+        return Step(.read, text: "Reads and \(isStoreFull ? "deletes" : "writes") work\(route).")
     }
 
-    private var lesserProblem: (title: String, fact: String, advice: String)? {
+    private var lesserProblem: (condition: ClusterHealth.Condition, fact: String, advice: String)? {
         if hasLostMirror {
             let advice = "Run swiftwater mirror --from-etcd, and check its output. After a switch-over to etcd, stop the store."
-            return ("Mirror stopped", "no mirror keeps the store up to date with etcd", advice)
+            return (.mirrorStopped, "no mirror keeps the store up to date with etcd", advice)
         }
         guard !slowMembers.isEmpty else { return nil }
         let facts = slowMembers.map { "\($0.name) \($0.slowness.text)" }.listed
         let quick = voters.count { voter in !slowMembers.contains { $0.name == voter } }
         let effect = quick >= quorum ? "Writes are slow only if another voter fails." : "Writes wait for a slow voter."
-        return ("Slow member", facts, "\(effect) Check \(slowMembers.map(\.name).listed).")
+        return (.slowMember, facts, "\(effect) Check \(slowMembers.map(\.name).listed).")
     }
 
-    private var margin: String {
+    private var margin: Step {
         let spare = voters.count { problems[$0] == nil } - quorum
-        return spare > 0 ? "The cluster can lose \(Self.count(spare, "voter"))." : "Losing a voter would cause an outage."
+        return .other(spare > 0 ? "The cluster can lose \(Self.count(spare, "voter"))." : "Losing a voter would cause an outage.")
     }
 
     // MARK: Words
@@ -216,13 +212,7 @@ public struct HealthCheck: Sendable {
     }
 
     private var findings: [String] { distinctProblems.map { $0.finding(about: names(with: $0)) } }
-    private var steps: [String] { distinctProblems.map { $0.step(for: names(with: $0)) } }
-
-    private func verdict(
-        _ level: ClusterHealth.Level, _ title: String, _ reason: String, _ advice: [String], _ priority: Priority
-    ) -> ClusterHealth {
-        ClusterHealth(level, title: title, reason: reason, advice: advice.joined(separator: " "), priority: priority.rawValue)
-    }
+    private var steps: [Step] { distinctProblems.map { $0.step(for: names(with: $0)) } }
 
     private static func count(_ number: Int, _ noun: String) -> String { "\(number) \(noun)\(number == 1 ? "" : "s")" }
 }

@@ -30,9 +30,13 @@ public enum MemberProblem: Equatable, Sendable {
     }
 
     /// One sentence.
-    package func step(for names: [String]) -> String {
+    func step(for names: [String]) -> Diagnosis.Step {
+        .init(self == .unreachable ? .start : .other, members: names, text: advice(for: names))
+    }
+
+    private func advice(for names: [String]) -> String {
         switch self {
-        case .unreachable: ClusterHealth.start(names)
+        case .unreachable: "Start \(names.listed), or check the network."
         case .refusesTLS: "Check that \(names.listed) and the other members accept each other's certificates."
         case .notServing: "Read the log of \(names.listed) for the cause."
         case .behind: "Wait for \(names.listed) to catch up."

@@ -102,7 +102,7 @@ extension MethodRules {
             row(cluster, ["set-history", "finalize-upgrade", "set-quota"], .administer, .exempt, hold: .never, for: .clients),
             row(cluster, ["quotas"], .data, .counted, hold: .never, for: .readOnlyDashboard),
             row(cluster, ["top", "log"], .polledLog, .exempt, hold: .never, for: .readOnlyDashboard),
-            row(cluster, ["status"], .user, .exempt, hold: .never, for: .readOnlyDashboard),
+            row(cluster, ["status", "assess"], .user, .exempt, hold: .never, for: .readOnlyDashboard),
             row(cluster, ["events", "samples"], .user, .counted, hold: .never, for: .readOnlyDashboard),
             row(auth, ["sign-in", "sign-out"], .signIn, .exempt, hold: .never, for: .clients),
             row(auth, ["whoami"], .user, .exempt, hold: .never, for: .readOnlyDashboard),

@@ -96,11 +96,13 @@ final class GRPCFrontend {
         if store.gate.isOpen(to: call.caller, call.clearance) { return true }
         let visit = Visit(call)
         call.context = visit
-        store.gate.judge(visit) { [load = store.load] dismissal in
+        store.gate.judge(visit) { [load = store.load, cluster = store.cluster] dismissal in
             if let dismissal {
                 load.count(dismissal, of: visit, route: call.method.description)
                 let dialect = methods.all[call.method.description]?.dialect ?? .native
-                return call.fail(dismissal.status(in: dialect, hasToken: visit.hasToken), trailers: dismissal.trailers)
+                let explains = dismissal.failure.reason == .unjudged && call.method.description == Wire.Path.clusterStatus
+                let trailers = explains ? Metadata.refusal(with: cluster.diagnosis) : dismissal.trailers
+                return call.fail(dismissal.status(in: dialect, hasToken: visit.hasToken), trailers: trailers)
             }
             if visit.clearance.right != nil { call.vouchForConnection() }
             call.admit()

@@ -1,3 +1,4 @@
+import Health
 import Logging
 import Synchronization
 
@@ -14,9 +15,20 @@ public final class StartProgress: Sendable {
         /// See `Start.obstacle`.
         public internal(set) var obstacle: String?
         public internal(set) var isHeld = false
+        var found = Diagnosis()
 
         /// For probes and refused calls.
-        public var reason: String {
+        public var reason: String { reason(obstacle) }
+
+        /// `reason` as fields.
+        public var diagnosis: Diagnosis {
+            var diagnosis = found
+            if diagnosis.cause == .none { diagnosis.cause = .starting }
+            diagnosis.explanation = reason(found.explanation.isEmpty ? nil : found.explanation)
+            return diagnosis
+        }
+
+        private func reason(_ obstacle: String?) -> String {
             (isHeld ? [obstacle] : ["this member is \(name)", obstacle]).compactMap(\.self).joined(separator: ": ")
         }
 
@@ -35,11 +47,20 @@ public final class StartProgress: Sendable {
     }
 
     package func wait(for what: String) {
-        current.withLock { if $0.name != "waiting for \(what)" { $0 = Phase(name: "waiting for \(what)", isWaiting: true) } }
+        let next = Phase(name: "waiting for \(what)", isWaiting: true)
+        current.withLock { if $0.name != next.name { $0 = next } }
     }
 
-    /// It holds until the phase changes.
-    package func explain(_ obstacle: String?, isHeld: Bool = false) { current.withLock { ($0.obstacle, $0.isHeld) = (obstacle, isHeld) } }
+    /// It holds until the phase changes. `detail`: what a repair is waiting for.
+    package func explain(_ diagnosis: Diagnosis, detail: String?, isHeld: Bool) {
+        let obstacles = [detail, diagnosis.obstacle].compactMap(\.self)
+        current.withLock {
+            $0.obstacle = obstacles.isEmpty ? nil : obstacles.joined(separator: ": ")
+            $0.found = diagnosis
+            $0.found.explanation = [detail ?? "", diagnosis.explanation].filter { !$0.isEmpty }.joined(separator: ": ")
+            $0.isHeld = isHeld
+        }
+    }
 
     /// For a timer, so that a stalled start is logged too. A wait logs its own reasons.
     public func logIfDue() {

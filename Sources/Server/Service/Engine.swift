@@ -1,6 +1,7 @@
 import Archive
 import Base
 import Consensus
+import Health
 import Node
 import Replica
 import Start
@@ -16,8 +17,19 @@ final class Engine {
     /// No client may be served.
     var awaitsRootPassword: Bool { requiresAuth && !node.replica.isAuthOn }
 
-    /// See `Start.obstacle`, which is reviewed only a few times a second.
-    var obstacle: String? { node.replica.leader != nil && node.isListed ? nil : starter.start.obstacle }
+    /// The start reviews its findings only a few times a second.
+    private var hasOutrunStart: Bool { node.replica.leader != nil && node.isListed }
+
+    var obstacle: String? { hasOutrunStart ? nil : starter.start.obstacle }
+
+    var diagnosis: Diagnosis {
+        var diagnosis = starter.start.diagnosis
+        guard hasOutrunStart else { return diagnosis }
+        diagnosis.cause = .none
+        diagnosis.explanation = ""
+        diagnosis.archiveProblem = ""
+        return diagnosis
+    }
 
     init(_ node: consuming Node, startedBy starter: StartRunner) {
         self.node = node

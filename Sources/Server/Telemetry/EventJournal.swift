@@ -8,21 +8,18 @@ import Wire
 
 /// A member's latest notable events, for `swiftwater events` and the dashboard. Every user may read them, so they name no key or client.
 struct EventJournal {
-    enum Kind: String { case start, election, member, disk, quota, health }
+    enum Kind: String { case start, election, member, connection, disk, quota, health }
 
     static let capacity = 500
     static let maxTextBytes = 400
     private static let refusalPause = Interval.seconds(600)
-    /// The dashboard knows these words too.
-    private static let connects = "connects to "
-    private static let disconnects = "loses its connection to "
 
     private(set) var events = Deque<NotableEvent>()
     /// As of the last event.
     private var leader: (id: MemberID, term: Term)?
     private var electionCause = "the cluster had no leader"
     private var members = ""
-    private var healthTitle: String?
+    private var condition: ClusterHealth.Condition?
     private var refusals: (count: UInt64, due: Instant) = (0, .zero)
 
     mutating func add(_ kind: Kind, _ text: String, isWarning: Bool = false) {
@@ -35,7 +32,7 @@ struct EventJournal {
 
     /// Connections that come and go during an outage may take half of the journal, so that the outage stays in it.
     private mutating func makeRoom() {
-        let connections = events.indices.filter { events[$0].text.hasPrefix(Self.connects) || events[$0].text.hasPrefix(Self.disconnects) }
+        let connections = events.indices.filter { events[$0].kind == Kind.connection.rawValue }
         events.remove(at: connections.count > Self.capacity / 2 ? connections[0] : 0)
     }
 
@@ -45,7 +42,7 @@ struct EventJournal {
 
     /// Nil while another member's verdict counts.
     mutating func note(_ health: ClusterHealth?) {
-        guard exchange(&healthTitle, with: health?.title) != health?.title, let health else { return }
+        guard exchange(&condition, with: health?.condition) != health?.condition, let health else { return }
         add(.health, "finds the cluster \(health.level.name): \(health.reason)", isWarning: health.level != .healthy)
     }
 
@@ -76,8 +73,8 @@ struct EventJournal {
 
     mutating func note(_ note: PeerNote, naming name: (MemberID) -> String) {
         switch note {
-        case .connected(let id): add(.member, Self.connects + name(id))
-        case .disconnected(let id): add(.member, Self.disconnects + name(id), isWarning: true)
+        case .connected(let id): add(.connection, "connects to \(name(id))")
+        case .disconnected(let id): add(.connection, "loses its connection to \(name(id))", isWarning: true)
         default: break
         }
     }

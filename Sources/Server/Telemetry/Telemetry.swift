@@ -122,7 +122,7 @@ public final class Telemetry {
         let status = cluster.status()
         // Every start and every election would be an outage otherwise.
         guard let health = status.health, !status.leader.isEmpty || cluster.hasLostLeader else { return }
-        guard health.title != HealthCheck.electing else { return }
+        guard health.condition != .electing else { return }
         cluster.journal.note(health)
         loadHistory.note(health)
     }

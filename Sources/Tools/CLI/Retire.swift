@@ -114,7 +114,9 @@ struct RetireArguments: Tool {
     /// The result if none of the members runs, and the cluster gives no status. `stillListed` is nil if no endpoint has given its list.
     private func withoutStatus(_ cause: String, _ stillListed: [String]?, hanging: [Endpoint], isJSON: Bool) -> Printed {
         if let stillListed, !stillListed.isEmpty {
-            let remedy = "Stopped members count towards the quorum. If it is lost, start them, and retire them while they run"
+            let remedy =
+                "Stopped members count towards the quorum. If it is lost, start them, and retire them while they run. If they are gone for "
+                + "good, swiftwater status gives the steps to recover"
             return Printed(errors: "could not remove \(stillListed.joined(separator: ", ")): \(cause)\n\(remedy)\n", code: .clusterError)
         }
         if stillListed == nil, requireList || !hanging.isEmpty {

@@ -66,7 +66,7 @@ extension Runner {
                 let reason = silent.isEmpty ? "no leader was elected" : "no answer from \(silent.joined(separator: ", "))"
                 return Failure(
                     "no quorum: \(reason). A membership change needs \(voters.count / 2 + 1) of \(voters.count) voters; nothing was changed",
-                    hint: "restart them; if they are permanently lost, see swiftwater restore --help", code: .noAnswer)
+                    hint: "restart them; if they are permanently lost, swiftwater status gives the steps to recover", code: .noAnswer)
             }
             await sleep(.milliseconds(50))
         }

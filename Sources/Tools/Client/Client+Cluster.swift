@@ -20,8 +20,12 @@ public struct MemberReport: Sendable {
     /// From a question to its answer, on a connection that was open already.
     public var roundTrip: Interval
     package var presence = Presence.unreachable
+    /// Why it refused to give its status. Nil from 0.5.0 and earlier.
+    package var refusal: Diagnosis?
     /// Set if the member's address leads to another cluster, which was not asked for its status.
     package var otherCluster: ClusterID?
+    /// See `Client.statusOfStranger(in:)`.
+    package var stranger: Wire.Status?
 
     /// Nil when it says nothing.
     public var status: Wire.Status? { try? answer.get() }
@@ -125,6 +129,7 @@ extension Client {
                 // Only a member sends these, whereas the channel makes up a status for a broken connection.
                 if result.trailers[Verdict.notAppliedTrailer] == "1" || result.status.reason == .unjudged { report.presence = .notServing }
                 if isRefused { report.presence = .wantsSignIn }
+                report.refusal = result.trailers.bytes(Wire.diagnosisTrailer).flatMap(diagnosis(in:))
                 report.otherCluster = otherCluster(at: endpoint)
                 return report
             }
@@ -132,6 +137,8 @@ extension Client {
         }
         return MemberReport(name: (try? answer.get().name) ?? "", endpoint: endpoint, answer: answer, roundTrip: roundTrip)
     }
+
+    func diagnosis(in bytes: Bytes) -> Diagnosis? { try? read(bytes, isWrite: false, codec.decodeDiagnosis) }
 
     /// A member that answered under two addresses counts once; one that did not answer gets its name from the others.
     static func tidied(_ reports: [MemberReport]) -> [MemberReport] {

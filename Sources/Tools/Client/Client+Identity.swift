@@ -31,6 +31,14 @@ extension Client {
         return learned.clusters.contains(cluster) ? nil : cluster
     }
 
+    /// What the other cluster at a member's address tells without credentials. It may be the successor of this one.
+    package func statusOfStranger(in report: MemberReport) async -> Wire.Status? {
+        guard report.otherCluster != nil else { return nil }
+        let result = await send(
+            Bytes(), to: report.endpoint, Self.statusPath, Metadata(), timeout: min(options.statusTimeout, options.timeout))
+        return result.isOK ? try? read(result.message, isWrite: false, codec.decodeStatus) : nil
+    }
+
     /// `metadata`, and the token that this endpoint may see.
     func credentials(for endpoint: Endpoint, adding metadata: Metadata = Metadata()) -> Metadata {
         withholdsToken(from: endpoint) ? metadata : withToken(metadata)

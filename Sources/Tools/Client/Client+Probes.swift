@@ -1,6 +1,7 @@
 import Base
 import EventLoop
 import TLS
+import Wire
 
 // A member's HTTP probes need no credentials, so they still answer when nobody can sign in.
 extension Client {
@@ -9,13 +10,17 @@ extension Client {
     /// Replaces a refusal or a silence by what the member's probes say.
     package func probed(_ report: MemberReport) async -> MemberReport {
         guard !report.hasAnswered, let readiness = await probe("/readyz", at: report.endpoint) else { return report }
-        let opening = "[-]linearizable_read failed: "
-        let whyNotReady = readiness.split(separator: "\n").first { $0.hasPrefix(opening) }.map { String($0.dropFirst(opening.count)) }
+        func line(after opening: String) -> String? {
+            readiness.split(whereSeparator: \.isNewline).first { $0.hasPrefix(opening) }.map { String($0.dropFirst(opening.count)) }
+        }
+        // These two formats are etcd's.
+        let whyNotReady = line(after: "[-]linearizable_read failed: ")
         var reason = whyNotReady ?? "running"
         if whyNotReady == nil, await probe("/health", at: report.endpoint)?.contains("ALARM NOSPACE") == true { reason = "out of space" }
         var probed = report
         probed.answer = .failure(ClientError(.noAnswer, attempts: [.init(endpoint: report.endpoint, reason: reason, count: 1)]))
         probed.presence = whyNotReady == nil ? .wantsSignIn : .notServing
+        probed.refusal = line(after: "\(Wire.diagnosisField): ").flatMap { Bytes(base64: $0) }.flatMap(diagnosis(in:)) ?? report.refusal
         return probed
     }
 
@@ -42,7 +47,7 @@ extension Client {
                     continuation.resume(returning: received)
                 }
                 tcp.resumeReading()
-                tcp.write(gathering: [Bytes(utf8: "GET \(path) HTTP/1.0\r\n\r\n")])
+                tcp.write(gathering: [Bytes(utf8: "GET \(path) HTTP/1.0\r\n\(Wire.diagnosisField): ?\r\n\r\n")])
             }
         }
         // Another server at this address answers with another status.

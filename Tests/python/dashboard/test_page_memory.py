@@ -76,7 +76,7 @@ def test_an_outage_shows_as_failures_and_shade_both_live_and_remembered(request,
 def test_connections_that_come_and_go_are_one_line(page):
     rows = page.page.evaluate("""async () => {
       const { fold } = await import('./story.js');
-      const told = (time, name, words, tone) => ({ time, name, words, tone, isRecalled: true });
+      const told = (time, name, words, tone) => ({ time, name, words, tone, kind: words.endsWith('n3') ? 'connection' : 'health' });
       const flapping = (from) => Array.from({ length: 50 }, (_, round) => ['n1', 'n2'].flatMap((name) => [
         told(from + 4_000 * round, name, 'loses its connection to n3', 'warn'),
         told(from + 4_000 * round + 9, name, 'connects to n3', 'idle')]));
@@ -100,6 +100,7 @@ def test_both_sides_of_a_split_name_their_rival(browser, cluster):
         with (page := Page(browser, f"http://{member.endpoint}/")).page:
             shows_the_verdict(page, cluster, member, "Rival cluster")
         assert "rival" in cluster.cli("health", at=[member], status=2)
+        assert "\nswiftwater_rival_cluster 1\n" in httpx.get(f"http://{member.endpoint}/metrics", timeout=60).text
 
 
 def test_a_member_that_wants_a_sign_in_is_not_unreachable(page, shared):

@@ -20,7 +20,10 @@ async function otherHosts() {
 }
 
 // Why a member that runs does not serve; null for any other response.
-const refusalIn = async (answer) => (answer?.status === 503 ? (await answer.json().catch(() => null))?.message ?? null : null);
+async function refusalIn(answer) {
+  const body = answer?.status === 503 ? await answer.json().catch(() => null) : null;
+  return body?.message ? body : null;
+}
 
 function signIn() {
   const form = $('#sign-in');

@@ -15,7 +15,7 @@ import { Load } from './load.js';
 import { LogView } from './log.js';
 import { MembersView } from './members.js';
 import { relay } from './relay.js';
-import { chooseRemedies, drawRemedies } from './remedy.js';
+import { Assessor, drawRemedies, remediesIn } from './remedy.js';
 import { route } from './route.js';
 import { Story } from './story.js';
 import { TopView } from './top.js';
@@ -25,12 +25,13 @@ import { UsersView } from './users.js';
 const DRAW_MS = 100;
 const FRAME_MS = 30;
 
-const may = await enter((message) => drawHealth({ ...notServing(message), remedies: chooseRemedies([{ message }]) }));
+const may = await enter((refusal) => drawHealth({ ...notServing(refusal), remedies: remediesIn(refusal) }));
 const history = new History();
 const story = new Story();
 const feed = new Feed(history, story, leaveIfSignedOut, recall);
 const load = new Load(history, feed);
 const api = new API(feed);
+const assessor = new Assessor(feed, api);
 const clock = new Clock(history);
 // A view that the user may not see is never created, so it sends no requests.
 const log = may.administers && may.readsAll && new LogView(history, feed, api);
@@ -106,7 +107,7 @@ function frame(now) {
     drawnAt = now;
     const health = new Health(history, clock.time);
     story.observe(clock.isNow ? health : new Health(history, clock.now));
-    drawHealth(health, clock.isNow ? '' : ` at ${moment(health.time)}`);
+    drawHealth({ ...health, ...assessor.about(health) }, clock.isNow ? '' : ` at ${moment(health.time)}`);
     views[chosen].draw?.(health);
   }
   views[chosen].animate?.(clock.time);

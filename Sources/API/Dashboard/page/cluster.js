@@ -44,7 +44,7 @@ export class ClusterView {
       `Revision ${number(state.revision)}`, `${count(state.last_log_index - state.first_log_index + 1, 'entry', 'entries')} in the log`,
       state.snapshot_bytes && `snapshot ${size(state.snapshot_bytes)}`].filter(Boolean).join(' · '));
     this.drawQuota(state, health.quotaUse);
-    this.drawArchive(state?.archive);
+    this.drawArchive(state?.archive, state?.diagnosis?.archive_problem);
     this.story.draw(health.time, $('#happened'));
     this.drawCharts(health.time);
   }
@@ -58,12 +58,13 @@ export class ClusterView {
     text($('#quota span'), `${size(state.store_bytes)}${quota} · history ${size(state.history.bytes_in_use)}`);
   }
 
-  drawArchive(archive) {
+  drawArchive(archive, doubt) {
     $('#archive').hidden = !archive;
     if (!archive) return;
+    const noLag = archive.up_to_date ? 'up to date' : 'lag unknown';
     text($('#archive span'), [
-      archive.url, `revision ${number(archive.revision)}`, archive.lag_ms ? `lag ${number(Math.ceil(archive.lag_ms / 1_000))} s` : 'up to date',
-      archive.gaps && count(archive.gaps, 'gap'), archive.problem].filter(Boolean).join(' · '));
+      archive.url, `revision ${number(archive.revision)}`, archive.lag_ms ? `lag ${number(Math.ceil(archive.lag_ms / 1_000))} s` : noLag,
+      archive.gaps && count(archive.gaps, 'gap'), archive.problem, doubt].filter(Boolean).join(' · '));
   }
 
   row(name) {

@@ -69,13 +69,14 @@ export class Feed {
     source.addEventListener('state', (message) => {
       const state = JSON.parse(message.data);
       const now = Date.now();
+      if (name === null && origin !== HOME && this.isStranger(state)) return;
       // The page's own member may announce a second port. One stream of it is enough, or all its events would count twice.
       if (name === null && this.isHeard(state.name) && this.origins.get(state.name) !== origin) {
         source.close();
         return;
       }
       this.origins.set(state.name, origin);
-      if (name === null && origin === HOME) this.history.refusals.add({ time: now, message: null });
+      if (name === null && origin === HOME) this.history.refusals.add({ time: now, refusal: null });
       if (name === null) this.found(state.name, this.heard.get(state.name) ?? 0);
       name = state.name;
       this.heard.set(name, now);
@@ -93,7 +94,7 @@ export class Feed {
     source.addEventListener('error', () => {
       source.close();
       if (name) this.silence(name);
-      if (origin === HOME) this.lost().then((message) => this.history.refusals.add({ time: Date.now(), message: this.isHomeHeard ? null : message }));
+      if (origin === HOME) this.lost().then((refusal) => this.history.refusals.add({ time: Date.now(), refusal: this.isHomeHeard ? null : refusal }));
       else if (expected) this.checkSignIn(origin, expected);
       setTimeout(() => {
         if (this.sources.get(origin) !== source) return;
@@ -136,6 +137,12 @@ export class Feed {
 
   state(name) { return this.history.record(name, Infinity).state; }
   get isHomeHeard() { return this.reachable.some((name) => this.origins.get(name) === HOME); }
+  // A lost member's address may lead to another cluster. An id is 0 until the founders have met.
+  isStranger({ cluster_id: id }) {
+    const own = this.reachable.filter((name) => this.origins.get(name) === HOME).map((name) => this.state(name).cluster_id);
+    return id !== '0' && own.some((each) => each !== '0' && each !== id);
+  }
+
   isHeard(name) { return this.state(name) !== null; }
 
   // The origins of the members that know a leader; if none does, of all that answer.

@@ -2,7 +2,6 @@
 // one that counts, and adds what it alone can see.
 
 import { listed } from './dom.js';
-import { causeIn, chooseRemedies, correctAdvice } from './remedy.js';
 
 // The streams of the other members get this long to open.
 const CONNECTING_MS = 1_500;
@@ -11,13 +10,16 @@ const LAST_MESSAGES_MS = 400;
 
 const ROLES = { FOLLOWER: 'follower', CANDIDATE: 'candidate', PRE_CANDIDATE: 'pre-candidate', LEARNER: 'learner' };
 const SLOWNESS = { disk: 'slow disk', processor: 'starved' };
-const TONES = { healthy: 'good', degraded: 'warn', down: 'bad', Electing: 'warn', 'Store full': 'bad', 'Rival cluster': 'bad' };
+const TONES = { healthy: 'good', degraded: 'warn', down: 'bad' };
+const CONDITION_TONES = { electing: 'warn', store_full: 'bad', rival: 'bad' };
 
 const names = (members) => listed(members.map(({ name }) => name));
 const say = (members, one, many) => `${names(members)} ${members.length === 1 ? one : many}`;
 
 // The verdict while the member that served the page refuses it, and no other member is heard.
-export const notServing = (message) => ({ tone: 'bad', title: 'Not serving', summary: `${location.host}: ${causeIn(message)}`, advice: '' });
+export function notServing({ message, diagnosis }) {
+  return { tone: 'bad', title: 'Not serving', summary: `${location.host}: ${diagnosis?.explanation || message}`, advice: '' };
+}
 
 export class Health {
   constructor(history, time) {
@@ -37,10 +39,7 @@ export class Health {
     for (const member of this.members) member.isCutOff = this.isCutOff(member);
     for (const member of this.members) [member.role, member.tone] = this.role(member);
     this.orderedCuts = history.cuts.at(time)?.pairs ?? [];
-    this.refusal = history.refusals.at(time)?.message;
-    this.remedies = chooseRemedies(
-      [...this.answering.map(({ name, state }) => ({ name, message: state.remedy })), { name: location.host, message: this.refusal }],
-      this.answering.filter(({ state }) => state.leader).map(({ state }) => state.cluster_id));
+    this.refusal = history.refusals.at(time)?.refusal;
     Object.assign(this, this.verdict());
   }
 
@@ -109,11 +108,10 @@ export class Health {
     const [best] = this.answering.map(({ state }) => state).filter(({ health }) => health)
       .sort((a, b) => b.health.priority - a.health.priority || b.term - a.term);
     if (!best) return { tone: 'idle', title: 'No verdict', summary: 'The members that respond run an older version', advice: 'Run swiftwater health.' };
-    const { level, title, reason: summary } = best.health;
-    const advice = correctAdvice(best.health, this.answering.map(({ name }) => name), this.remedies.length > 0);
-    const verdict = { tone: TONES[title] ?? TONES[level] ?? 'idle', level, title, summary, advice };
+    const { level, condition, title, reason: summary, advice } = best.health;
+    const verdict = { tone: CONDITION_TONES[condition] ?? TONES[level] ?? 'idle', level, condition, title, summary, advice };
     const cutOff = this.members.filter(({ isCutOff }) => isCutOff);
-    if (title === 'Degraded' && cutOff.length) {
+    if (condition === 'degraded' && cutOff.length) {
       return { ...verdict, title: 'Partitioned', summary: `${summary}; ${say(cutOff, 'is cut off and serves', 'are cut off and serve')} only local reads` };
     }
     const unseen = this.members.filter(({ state }) => !state);

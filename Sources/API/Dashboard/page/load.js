@@ -77,9 +77,9 @@ export class Load {
   // An election is no outage, here as in the members' samples.
   judge() {
     const time = Date.now();
-    const { level, title, answering } = new Health(this.history, time);
+    const { level, condition, answering } = new Health(this.history, time);
     const from = Math.max(this.verdicts.newest?.time ?? 0, time - SAMPLE_MS);
-    if (level) this.verdicts.add({ from, time, level: title === 'Electing' ? null : level, isHeard: answering.length > 0 });
+    if (level) this.verdicts.add({ from, time, level: condition === 'electing' ? null : level, isHeard: answering.length > 0 });
   }
 
   // The periods in which the cluster was degraded, and then those in which it was down.

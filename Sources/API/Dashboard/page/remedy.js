@@ -1,62 +1,71 @@
-// Which of the members' remedies to show, and what that leaves of the verdict's advice. The rules are those of Remedies.swift and
-// ClusterHealth+Observer.swift.
+// The remedies below the banner. A member chooses among them, and corrects the verdict's advice (Assessment.swift).
 
-import { $, h, listed } from './dom.js';
+import { $, h } from './dom.js';
+import { LOOK_MS } from './feed.js';
 
-const REMEDY = /Remedy for cluster ([0-9a-f]+): .*/s;
-const CODE = /\b[a-z]+-[0-9a-f]{10,}\b/g;
-const CODE_OR_FLAG = new RegExp(`(${CODE.source}|--[a-z-]+)`);
-const START = /^Start (.+), or check the network\.$/;
+const RETRY_MS = 1_000;
 
-const ofKind = (kind, { codes }) => codes.filter((code) => code.startsWith(`${kind}-`));
-const contains = ({ codes }, others) => others.every((code) => codes.includes(code));
-
-// A member's message without its remedy.
-export const causeIn = (message) => message.replace(REMEDY, '').replace(/\. $/, '');
-
-// `messages`: [{ name, message }]. `led`: the ids of the clusters that have a leader.
-export function chooseRemedies(messages, led = []) {
-  const offers = messages.flatMap(({ name, message }) => {
-    const [text, id] = REMEDY.exec(message ?? '') ?? [];
-    return text ? [{ name, text, id, codes: [...new Set(text.match(CODE))] }] : [];
-  });
-  // A follow code names the replaced cluster only by a digest, and without TLS a browser computes none. So it replaces every other one.
-  const isReplaced = (id) => offers.flatMap((offer) => ofKind('follow', offer)).some((code) => !code.startsWith(`follow-${id}`));
-  const isLed = (id) => led.some((each) => BigInt(each) === BigInt(`0x${id}`));
-  const current = offers.filter((offer) => ofKind('follow', offer).length || !(isLed(offer.id) || isReplaced(offer.id)));
-  const candidates = current.map((offer) => disagreement(offer, current) ?? offer).sort((a, b) => b.codes.length - a.codes.length);
-  const isCovered = ({ id, codes }, earlier) => earlier.some((other) => (codes.length ? contains(other, codes) : other.id === id));
-  return candidates.filter((offer, place) => !isCovered(offer, candidates.slice(0, place))).map(({ text }) => text);
+// For a member that is the only one to answer. A member of 0.5.0 has no diagnosis, and its message ends with its remedy.
+export function remediesIn({ diagnosis }) {
+  const steps = diagnosis?.steps.filter(({ text }) => text) ?? [];
+  return steps.length ? [{ text: steps.map(({ text }) => text).join(' '), codes: steps.flatMap(({ codes }) => codes) }] : [];
 }
 
-function disagreement(offer, offers) {
-  const rebuilds = offers.filter((other) => other.id === offer.id && ofKind('rebuild', other).length);
-  const all = rebuilds.flatMap((other) => ofKind('rebuild', other));
-  const onlyFollows = offer.codes.length && !rebuilds.includes(offer);
-  if (!all.length || onlyFollows || rebuilds.some((other) => contains(other, all))) return null;
-  const text = `Remedy for cluster ${offer.id}: ${listed(rebuilds.map(({ name }) => name))} offer different rebuilds, so they do not all reach each other. `
-    + 'Repair the network between them.';
-  return { id: offer.id, codes: [], text };
+export class Assessor {
+  #question = null;
+  #failedAt = -Infinity;
+  #isAsking = false;
+  #assessment = null;
+
+  constructor(feed, api) { Object.assign(this, { feed, api }); }
+
+  // The `advice` and the `remedies` to draw for `health`. The last remedies stay while a member is asked.
+  about({ answering, refusal, level, advice }) {
+    if (!answering.length) return { advice, remedies: refusal ? remediesIn(refusal) : [] };
+    // Only what the rules read, so that the question changes rarely.
+    const answers = answering.map(({ state: { name, cluster_id, term, leader, health, diagnosis, remedy } }) => (
+      { name, cluster_id, term, leader, diagnosis, remedy, health: health && { ...health, reason: '' } }));
+    if (refusal?.diagnosis) answers.push({ name: location.host, diagnosis: refusal.diagnosis });
+    const isWell = level === 'healthy';
+    if (isWell && !answers.some(({ remedy, diagnosis }) => remedy || diagnosis?.steps.length)) {
+      this.#question = this.#assessment = null;
+      return { advice, remedies: [] };
+    }
+    const question = JSON.stringify(answers);
+    if (question !== this.#question) this.#ask(question, answers);
+    const isCorrected = question === this.#question && level && !isWell;
+    return { advice: (isCorrected && this.#assessment.advice) || advice, remedies: this.#assessment?.remedies ?? [] };
+  }
+
+  async #ask(question, answers) {
+    if (this.#isAsking || performance.now() - this.#failedAt < RETRY_MS) return;
+    const { feed, api } = this;
+    const name = feed.reachable.find((each) => feed.state(each).diagnosis);
+    this.#isAsking = true;
+    try {
+      // Members of 0.5.0 cannot be asked, so their sentences are shown as they come.
+      this.#assessment = name ? await api.send(feed.origin(name), '/v1/cluster/assess', { answers }, { patienceMs: LOOK_MS })
+        : { remedies: [...new Set(answers.map(({ remedy }) => remedy).filter(Boolean))].map((text) => ({ text, codes: [] })) };
+      this.#question = question;
+    } catch {
+      this.#question = this.#assessment = null;
+      this.#failedAt = performance.now();
+    }
+    this.#isAsking = false;
+  }
 }
 
-// `running`: the names of the members that answer this browser.
-export function correctAdvice({ level, advice }, running, hasRemedy) {
-  return advice.split(/(?<=\.) /).flatMap((sentence) => {
-    if (hasRemedy && sentence.endsWith('docs/operate/recovery.md.')) return [];
-    const names = START.exec(sentence)?.[1].split(/, | and /);
-    if (!names) return [sentence];
-    const stopped = hasRemedy && level === 'down' ? [] : names.filter((name) => !running.includes(name));
-    const cutOff = names.filter((name) => running.includes(name));
-    const fact = cutOff.length === 1 ? 'runs, but the others cannot connect to it' : 'run, but the others cannot connect to them';
-    return [stopped.length && `Start ${listed(stopped)}, or check the network.`,
-      cutOff.length && `${listed(cutOff)} ${fact}: check the network and the certificates.`].filter(Boolean);
-  }).join(' ');
+// One click selects a whole code. No flag breaks across lines.
+function paragraph({ text, codes }) {
+  const parts = text.split(/([\w-]+)/);
+  const node = h('p', {}, parts.map((part) => (codes.includes(part) || part.startsWith('--') ? h('code', {}, part) : part)));
+  node.normalize();
+  return node;
 }
 
-// Only when they change, so that a selection stays. One click selects a whole code.
-export function drawRemedies(texts) {
+// Only when they change, so that a selection stays.
+export function drawRemedies(remedies) {
   const node = $('#remedies');
-  node.hidden = !texts.length;
-  if (node.textContent === texts.join('')) return;
-  node.replaceChildren(...texts.map((words) => h('p', {}, words.split(CODE_OR_FLAG).map((part, place) => (place % 2 ? h('code', {}, part) : part)))));
+  node.hidden = !remedies.length;
+  if (node.textContent !== remedies.map(({ text }) => text).join('')) node.replaceChildren(...remedies.map(paragraph));
 }

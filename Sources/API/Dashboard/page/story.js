@@ -31,9 +31,6 @@ const SENTENCES = {
 };
 const TONES = { became_leader: 'good', space_returned: 'good', stepped_down: 'warn', truncated: 'warn', disk_full: 'bad' };
 
-// As EventJournal.swift words them.
-const CONNECTION = /^(connects|loses its connection) to /;
-
 // Members remember events from earlier days.
 function day(time) {
   const date = new Date(time);
@@ -44,7 +41,7 @@ export function fold(records) {
   const rows = [], open = new Map();
   let connections;
   for (const record of records) {
-    if (CONNECTION.test(record.words)) {
+    if (record.kind === 'connection') {
       // The first loss gets a line of its own. All that follow belong to it, whichever members they are about.
       const isNews = !connections || record.time - connections.until >= FOLD_MS || (record.tone === 'warn' && connections.tone !== 'warn');
       if (isNews) connections = { ...record, times: 0, isConnection: true };
@@ -82,9 +79,9 @@ export class Story {
   heardSince(time) { return this.told.records.filter(({ heardAt }) => heardAt >= time); }
 
   recall(name, memory, since, until) {
-    for (const { time_ms: wallMs, text: words, warning } of memory?.events ?? []) {
+    for (const { time_ms: wallMs, kind, text: words, warning } of memory?.events ?? []) {
       const time = wallMs + memory.offset;
-      if (time > since && time <= until) this.told.add({ time, name, words, tone: warning ? 'warn' : 'idle', isRecalled: true });
+      if (time > since && time <= until) this.told.add({ time, name, words, kind, tone: warning ? 'warn' : 'idle', isRecalled: true });
     }
   }
 
@@ -104,7 +101,7 @@ export class Story {
       if (isCutOff) this.cutOff.add(name);
       else if (health.leader && follows && this.cutOff.delete(name)) tell(name, 'reconnects to the leader', 'good');
     }
-    const isStopped = health.title === 'No majority' || (Boolean(this.isStopped) && !health.leader);
+    const isStopped = health.condition === 'no_majority' || (Boolean(this.isStopped) && !health.leader);
     if (isStopped && !this.isStopped) tell('The cluster', 'has no majority: writes fail', 'bad');
     if (!isStopped && this.isStopped) tell('The cluster', 'has a majority again', 'good');
     this.isStopped = isStopped;

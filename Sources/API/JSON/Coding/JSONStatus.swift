@@ -13,6 +13,7 @@ extension MemberReport {
     var fields: JSONObject {
         let history = status.history
         let peerAddress: String? = status.peerAddress.isEmpty ? nil : status.peerAddress
+        let archive: JSONObject? = status.archive.map { $0.fields + ["up_to_date": status.isArchiveUpToDate] }
         let remedy: String? = status.remedy.isEmpty ? nil : status.remedy
         return [
             "role": status.role.name,
@@ -62,8 +63,9 @@ extension MemberReport {
             "unstarted": status.reservations.map(\.fields),
             "http_address": httpAddress,
             "history": ["age_ms": history.limits.ageMs, "bytes": history.limits.bytes, "bytes_in_use": history.bytes] as JSONObject,
-            "archive": status.archive?.fields,
-            "health": status.health?.fields,
+            "archive": archive,
+            "health": status.health,
+            "diagnosis": status.diagnosis,
             "remedy": remedy,
         ]
     }
@@ -113,10 +115,6 @@ extension Wire.ArchiveStatus {
             "interval_ms": intervalMs,
         ]
     }
-}
-
-extension ClusterHealth {
-    fileprivate var fields: JSONObject { ["level": level.name, "title": title, "reason": reason, "advice": advice, "priority": priority] }
 }
 
 extension Wire.Role {

@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Health
 import Keyspace
 import Server
 import Wire
@@ -25,6 +26,24 @@ enum ClusterAPI {
             } then: {
                 call.web.respond($0)
             }
+        }
+    }
+
+    /// For the dashboard, which gathers the members' answers itself. It takes no quorum.
+    static func assess(_ call: Call, _ body: Bytes) throws {
+        // The work grows faster than the body.
+        guard body.count <= GatewayLimits.assessedBytes else { throw BadRequest("the body is over \(GatewayLimits.assessedBytes) bytes") }
+        call.decode(body) { json in
+            let fields = try Fields(json, ["answers"])
+            let answers: [Assessment.Answer] = try fields.get("answers")
+            let most = GatewayLimits.assessedAnswers
+            guard answers.count <= most else { throw fields.fail("answers", "must have at most \(most) items") }
+            return Assessment(answers)
+        } then: { (assessment: Assessment) in
+            let remedies = assessment.remedies.map {
+                ["cluster_id": JSONIdentity($0.cluster.rawValue), "text": $0.paragraph, "codes": $0.codes] as JSONObject
+            }
+            call.respond(["advice": assessment.verdict?.advice ?? "", "remedies": remedies])
         }
     }
 

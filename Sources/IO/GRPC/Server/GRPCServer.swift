@@ -101,6 +101,9 @@ public final class GRPCServer: @unchecked Sendable {
     /// While `unknownMethod` is UNAVAILABLE, gives the status for paths whose clients need other words.
     public func whileNotReady(_ status: @escaping (_ path: String) -> Status?) { core.notReady = status }
 
+    /// While `unknownMethod` is UNAVAILABLE, calls of this path end with these trailers. Strangers get the usual ones.
+    public func whileNotReady(_ path: String, endsWith trailers: Metadata) { core.notReadyTrailers[path] = trailers }
+
     /// Decides about each call before its method is looked up, and again in each `reviewHeldCalls`.
     public var holdsCall: ((ServerCall) -> HoldVerdict)? {
         get { core.holdsCall }

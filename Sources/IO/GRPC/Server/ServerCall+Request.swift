@@ -36,7 +36,9 @@ extension ServerCall {
         // A server that is not ready says so to everybody: their tokens may be good at another one. Strangers do not learn why.
         if serverMethod == nil, session.core.unknownMethod.code == .unavailable {
             let status = session.access == .stranger ? Status(.unavailable, "this server is not ready") : session.core.unknownMethod
-            return end(session.core.notReady?(request.text(":path") ?? "") ?? status, session.core.options.refusalTrailers)
+            let path = request.text(":path") ?? ""
+            let trailers = session.access == .stranger ? nil : session.core.notReadyTrailers[path]
+            return end(session.core.notReady?(path) ?? status, trailers ?? session.core.options.refusalTrailers)
         }
         if serverMethod != nil, let refusal = session.role.refusal(of: policy) { return end(refusal) }
         // Strangers do not even learn which methods there are.

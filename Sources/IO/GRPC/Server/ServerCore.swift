@@ -34,6 +34,7 @@ final class ServerCore {
     let flushList = FlushList()
     private(set) var methods: [Bytes: ServerMethod] = [:]
     var unknownMethod = Status.noSuchMethod
+    var notReadyTrailers: [String: Metadata] = [:]
     var notReady: ((_ path: String) -> Status?)?
     var holdsCall: ((ServerCall) -> HoldVerdict)?
     /// See `GRPCServer.onWebRequest`.

@@ -50,7 +50,6 @@ extension Wire {
         /// Connected members that this one cannot work with.
         public var objections: [Objection] = []
         public var obstacle = ""
-        /// An `Advice`.
         public var remedy = ""
         public var rivals = ""
         public var slowMembers: [SlowMember] = []
@@ -71,8 +70,16 @@ extension Wire {
         public var archive: ArchiveStatus?
         /// Nil from versions that give no verdict.
         public var health: ClusterHealth?
+        /// `obstacle`, `remedy` and `rivals` as fields. Nil from 0.5.0 and earlier.
+        public var diagnosis: Diagnosis?
 
         public var isStoreFull: Bool { quotaBytes > 0 && storeBytes >= quotaBytes }
+
+        /// False also if this member cannot know: without a leader, or before the archive has answered.
+        public var isArchiveUpToDate: Bool {
+            guard let archive, !archive.timeline.isEmpty, !leader.isEmpty else { return false }
+            return archive.lagMs == 0 && (role == .leader || archive.revision >= revision)
+        }
 
         public init() {}
     }

@@ -48,6 +48,7 @@ extension Wire.Codec {
         (message.pointee.n_learner_lags, message.pointee.learner_lags) = build(status.learnerLags.map(build(learner:)))
         message.pointee.archive = status.archive.map(build(archive:))
         message.pointee.health = status.health.map(build(health:))
+        message.pointee.diagnosis = status.diagnosis.map(build(diagnosis:))
         return pack(message)
     }
 
@@ -108,6 +109,7 @@ extension Wire.Codec {
             (status.storeBytes, status.quotaBytes) = (message.store_bytes, message.quota_bytes)
             status.archive = try message.archive?.pointee.status
             status.health = try message.health?.pointee.decoded
+            status.diagnosis = try message.diagnosis?.pointee.decoded
             for number in 0..<message.n_lost_entries {
                 let loss = message.lost_entries[number]!.pointee
                 status.lostEntries.append(

@@ -12,6 +12,8 @@ extension Wire.Codec {
         message.pointee.reason = arena.copy(health.reason)
         message.pointee.advice = arena.copy(health.advice)
         message.pointee.priority = health.priority
+        message.pointee.condition = arena.copy(health.condition.rawValue)
+        (message.pointee.n_steps, message.pointee.steps) = build(health.steps.map(build(step:)))
         return message
     }
 
@@ -49,10 +51,14 @@ extension Wire.Codec {
 extension Swiftwater__V1__Health {
     var decoded: ClusterHealth {
         get throws(Wire.DecodeFailure) {
-            ClusterHealth(
+            var health = ClusterHealth(
                 ClusterHealth.Level(rawValue: level.rawValue) ?? .unknown, title: try title.text("health.title"),
                 reason: try reason.text("health.reason", most: .max), advice: try advice.text("health.advice", most: .max),
                 priority: priority)
+            health.condition = ClusterHealth.Condition(rawValue: try condition.text("health.condition")) ?? .other
+            if n_steps > 0 { health.steps = [] }
+            for number in 0..<n_steps { health.steps.append(try steps[number]!.pointee.decoded) }
+            return health
         }
     }
 }

@@ -2,8 +2,9 @@ import Base
 import Consensus
 import Health
 
-// Programs that use the client library get this type by importing Wire.
+// Programs that use the client library get these types by importing Wire.
 @_exported import struct Health.ClusterHealth
+@_exported import struct Health.Diagnosis
 
 extension HealthCheck {
     /// For a member that gives no verdict of its own.
@@ -20,6 +21,7 @@ extension HealthCheck {
     package mutating func addServerFacts(from status: Wire.Status) {
         obstacle = status.obstacle.isEmpty ? nil : status.obstacle
         rivals = status.rivals.isEmpty ? nil : status.rivals
+        heldMembers = status.diagnosis?.rivals.filter(\.isHeld).map(\.name) ?? []
         archive = status.archive.map { ($0.problem, $0.lagMs, $0.intervalMs) }
         warnings = status.warnings
     }

@@ -69,6 +69,8 @@ public final class Cluster {
     /// Whether clients should be sent here: not to a member that knows no leader, cannot connect to it, or lacks entries.
     public var isReady: Bool { whyNotReady == nil }
 
+    public var diagnosis: Diagnosis { engine.diagnosis }
+
     public var whyNotReady: String? {
         engine.obstacle ?? engine.node.whyNotReady ?? (engine.awaitsRootPassword ? Failure.noRootPassword.message : nil)
     }
@@ -123,8 +125,11 @@ public final class Cluster {
                 Wire.LostEntries(name: engine.name(of: peer.id), through: through, isRestored: peer.hasRegained))
         }
         status.objections = engine.node.objections.map(Wire.Objection.init)
-        (status.obstacle, status.rivals) = (engine.obstacle ?? "", engine.starter.start.rivals ?? "")
-        status.remedy = engine.starter.start.diagnosis.remedy ?? ""
+        let diagnosis = diagnosis
+        status.diagnosis = diagnosis
+        status.obstacle = diagnosis.obstacle ?? ""
+        status.remedy = diagnosis.remedy ?? ""
+        if diagnosis.rivals.contains(where: { !$0.isHeld }) { status.rivals = engine.starter.start.rivals ?? "" }
         status.slowMembers = engine.node.replica.slowMembers.map { Wire.SlowMember(name: engine.name(of: $0), slowness: $1) }
         status.wrongClocks = clockOffsets.filter { $0.offsetMs.magnitude > Replica.clockToleranceMs }
         status.lossyLinks = engine.node.lossyLinks.map { Wire.LossyLink(sender: engine.name(of: $0), receiver: engine.name(of: $1)) }
@@ -139,7 +144,8 @@ public final class Cluster {
     private func health(given status: Wire.Status) -> ClusterHealth {
         var check = engine.node.healthCheck(at: loop.now)
         check.addServerFacts(from: status)
-        check.whyNotReady = whyNotReady
+        // The remedy is shown apart from the verdict.
+        check.whyNotReady = status.obstacle.isEmpty ? whyNotReady : status.diagnosis?.explanation
         if !knowsUsers() { check.servesLocalReads = false }
         return check.verdict
     }

@@ -1,6 +1,7 @@
 import Admission
 import Base
 import GRPC
+import Health
 import Keyspace
 import Wire
 
@@ -20,6 +21,13 @@ extension Metadata {
     }()
 
     public static let notAppliedName = "swiftwater-not-applied"
+
+    /// For a refused `Status` call. Other calls go without, because many clients accept only 8 KiB of trailers.
+    package static func refusal(with diagnosis: Diagnosis) -> Metadata {
+        var trailers = notApplied
+        trailers.add(binary: Wire.diagnosisTrailer, Wire.Codec().encode(diagnosis: diagnosis))
+        return trailers
+    }
 
     /// Says that the session is over that a request came in: it was not applied now, an earlier attempt may have been.
     static let sessionExpired: Metadata = {

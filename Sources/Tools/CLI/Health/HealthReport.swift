@@ -6,50 +6,43 @@ import GRPC
 import Health
 import Wire
 
-/// Picks the verdict that counts among the members' own, as the dashboard does, and prints it with their causes and remedies.
+/// Prints the `Assessment` of the members' reports, with the causes of those that do not serve.
 struct HealthReport {
     var verdict: ClusterHealth
     /// The finding on rivals that the verdict repeats.
     let quotedRivals: String?
     private let reports: [MemberReport]
     private let hasRival: Bool
-    private let remedies: [Advice]
+    let remedies: [Assessment.Remedy]
 
     private static let briefLength = 60
 
     /// `signInFailure`: the cluster could not commit this client's sign-in.
     init(_ reports: [MemberReport], signInFailure: ClientError? = nil) {
         self.reports = reports
-        var statuses = reports.compactMap(\.status)
-        // The two clusters may be unable to reach each other.
-        let own = statuses.firstIndex { $0.clusterID != 0 }
-        if let own, let other = Self.rival(of: statuses[own].clusterID, among: reports), statuses.allSatisfy(\.rivals.isEmpty) {
-            statuses[own].rivals =
-                "it belongs to cluster \(statuses[own].clusterID), but \(other.name) at \(other.address) belongs to "
-                + "the rival cluster \(other.cluster)"
-            statuses[own].health = nil
-        }
-        hasRival = statuses.contains { !$0.rivals.isEmpty }
-        remedies = Remedies.chosen(among: reports)
-        let verdicts = statuses.map { (health: $0.health ?? Self.verdict(onBehalfOf: $0, reports), term: $0.term, rivals: $0.rivals) }
-        let best = verdicts.max { ($0.health.priority, $0.term) < ($1.health.priority, $1.term) }
-        quotedRivals = best?.rivals
-        verdict = best?.health ?? Self.withoutStatus(reports, signInFailure, hasRemedy: !remedies.isEmpty)
-        verdict.correct(forRunning: reports.filter { $0.presence != .unreachable }.map(\.name))
-        if !remedies.isEmpty { verdict.yieldToRemedy() }
-        // The members whose addresses lead elsewhere may well be running.
-        let isMisdirected = reports.contains { $0.cause.contains(" answers at ") }
-        if !hasRival, isMisdirected { verdict.omitRecovery() }
+        let statuses = reports.compactMap(\.status)
+        let hasOlderRival = statuses.contains { $0.diagnosis == nil && !$0.rivals.isEmpty }
+        let assessment = Assessment(reports.compactMap { Self.answer(in: $0, among: reports) }, hasOlderRival: hasOlderRival)
+        hasRival = assessment.hasRival
+        remedies = assessment.remedies
+        quotedRivals = statuses.first { $0.name == assessment.judge }?.rivals
+        verdict = assessment.verdict ?? Self.withoutStatus(reports, signInFailure, hasRemedy: !assessment.remedies.isEmpty)
     }
 
-    /// A member that answers through a tunnel has no rival just because its own address leads elsewhere from here.
-    private static func rival(of own: ClusterID, among reports: [MemberReport]) -> (name: String, address: String, cluster: ClusterID)? {
-        let statuses = reports.compactMap(\.status)
-        if let other = statuses.first(where: { $0.clusterID != 0 && $0.clusterID != own }) {
-            return (other.name, other.address, other.clusterID)
-        }
-        let unheard = reports.filter { report in !statuses.contains { $0.name == report.name } }
-        return unheard.compactMap { report in report.otherCluster.map { (report.name, "\(report.endpoint)", $0) } }.first
+    /// Nil if nobody answers at the member's address.
+    private static func answer(in report: MemberReport, among reports: [MemberReport]) -> Assessment.Answer? {
+        var answer = Assessment.Answer(name: report.stranger?.name ?? report.label)
+        answer.diagnosis = report.refusal
+        guard let status = report.status ?? report.stranger else { return report.presence == .unreachable ? nil : answer }
+        answer.cluster = status.clusterID
+        answer.term = status.term
+        answer.hasLeader = status.hasLeader
+        answer.health = status.health ?? verdict(onBehalfOf: status, reports)
+        answer.diagnosis = status.diagnosis
+        // An obstacle ends with the remedy, and is shown as the cause.
+        if status.diagnosis == nil, status.obstacle.isEmpty { answer.sentence = status.remedy }
+        answer.isStranger = !report.hasAnswered
+        return answer
     }
 
     var isUp: Bool { verdict.level == .healthy || verdict.level == .degraded }
@@ -67,15 +60,9 @@ struct HealthReport {
         reports.compactMap(\.status).flatMap(\.warnings).reduce(verdict.reason) { $0.contains($1) ? $0 : "\($0); \($1)" }
     }
 
-    /// Beside a working quorum, it leaves out an earlier release's advice to force a new cluster.
-    func cause(of report: MemberReport) -> String {
-        guard isUp, let advice = report.cause.firstRange(of: ". Start them with their data") else { return report.cause }
-        return String(report.cause[..<advice.lowerBound])
-    }
-
     /// Of the members that run and do not serve. Those that say the same share an element.
     private var causes: [(members: [String], text: String)] {
-        let all = reports.filter { $0.presence == .notServing || $0.status?.obstacle.isEmpty == false }.map { ($0.label, cause(of: $0)) }
+        let all = reports.filter { $0.presence == .notServing || $0.status?.obstacle.isEmpty == false }.map { ($0.label, $0.cause) }
         let texts = all.map(\.1).reduce(into: [String]()) { if !$0.contains($1) { $0.append($1) } }
         return texts.map { text in (all.filter { $0.1 == text }.map(\.0), text) }
     }
@@ -90,14 +77,14 @@ struct HealthReport {
         let untold = causes.filter { hasStatus || $0.text.count > Self.briefLength }.map {
             "\($0.members.joined(separator: ", ")): \($0.text)"
         }
-        let paragraphs = (untold.isEmpty ? [] : [untold]) + remedies.map { ["\($0)"] }
+        let paragraphs = (untold.isEmpty ? [] : [untold]) + remedies.map { [$0.paragraph] }
         return lines.map(Self.shown) + paragraphs.flatMap { [""] + $0.flatMap { Self.wrapped(Self.shown($0), to: width) } }
     }
 
     var json: JSONText {
         var fields: [(String, any JSONValue)] = [
             ("level", verdict.level.name), ("title", verdict.title), ("reason", reason), ("advice", verdict.advice),
-            ("rival", hasRival),
+            ("rival", hasRival), ("condition", verdict.condition.rawValue),
         ]
         if !causes.isEmpty { fields.append(("causes", causes.map { JSONText.of([("members", $0.members), ("text", $0.text)]) })) }
         let remedies = remedies.map { JSONText.of([("cluster_id", "\($0.cluster)"), ("text", $0.text), ("codes", $0.codes)]) }
@@ -161,6 +148,24 @@ struct HealthReport {
         return ClusterHealth(
             .unknown, title: "Sign-in required", reason: "the members report only to a user who has signed in",
             advice: "Run swiftwater login, or pass --user or a user's certificate.")
+    }
+}
+
+extension Wire.Status {
+    var hasLeader: Bool { !leader.isEmpty && !isRemoved }
+}
+
+extension MemberReport {
+    var label: String { name.isEmpty ? "\(endpoint)" : name }
+    var diagnosis: Diagnosis? { status?.diagnosis ?? refusal }
+
+    /// Why it gave no status, or why its start does not let it serve. Empty otherwise. It lacks the remedy, unless the member is of 0.5.0.
+    var cause: String {
+        if let diagnosis, diagnosis.cause != .none, diagnosis.remedy != nil { return diagnosis.explanation }
+        return switch answer {
+        case .success(let status): status.obstacle
+        case .failure(let error): error.brief
+        }
     }
 }
 

@@ -35,6 +35,7 @@ extension Runner {
         var reports = await client.statusOfAll()
         if signInFailure != nil, !reports.contains(where: \.hasAnswered) { return await probed(reports) }
         guard reports.contains(where: { !$0.hasAnswered }) else { return reports }
+        for place in reports.indices { reports[place].stranger = await client.statusOfStranger(in: reports[place]) }
         for place in reports.indices where reports[place].hasAnswered {
             let newer = await client.status(at: reports[place].endpoint)
             if newer.hasAnswered { reports[place] = newer }
@@ -59,7 +60,7 @@ extension Runner {
             if failure != nil || !report.isUp { report = HealthReport(await currentReports(), signInFailure: signInFailure) }
             if let failure, report.isUp {
                 report.verdict = ClusterHealth(
-                    .down, title: "Not serving", reason: "no member confirms a quorum (\(Advice.split(failure.brief).cause))",
+                    .down, title: "Not serving", reason: "no member confirms a quorum (\(failure.brief))",
                     advice: "Run swiftwater status, and read the leader's log.")
             }
         }

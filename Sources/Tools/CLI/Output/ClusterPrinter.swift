@@ -24,7 +24,7 @@ package struct ClusterPrinter: Sendable {
         let upgrade = UpgradeState(reports.compactMap(\.status))
         guard style != .json else {
             var fields: [(String, any JSONValue)] = [
-                ("members", reports.map { Self.json($0, cause: health.cause(of: $0), lagMs: Self.lagMs(of: $0.name, in: reports)) })
+                ("members", reports.map { Self.json($0, lagMs: Self.lagMs(of: $0.name, in: reports)) })
             ]
             if hasLevels { fields.append(("can_finalize", upgrade == .canBeFinalized)) }
             fields.append(("health", health.json))
@@ -52,7 +52,9 @@ package struct ClusterPrinter: Sendable {
             }
         }
         let statuses = reports.compactMap(\.status)
-        let details = Self.rivalLines(statuses, except: health.quotedRivals) + upgrade.lines + Self.archiveLines(statuses)
+        let details =
+            Self.rivalLines(statuses, except: health.quotedRivals) + upgrade.lines + Self.archiveLines(statuses)
+            + Self.archiveDoubts(reports)
         return Printed(lines: table.lines + details + [""] + health.lines(), code: code)
     }
 
@@ -84,8 +86,10 @@ package struct ClusterPrinter: Sendable {
     /// The leader knows best.
     private static func archiveLines(_ statuses: [Wire.Status]) -> [String] {
         let leader = statuses.filter { $0.role == .leader }.max { $0.term < $1.term }
-        guard let archive = leader?.archive ?? statuses.compactMap(\.archive).max(by: { $0.revision < $1.revision }) else { return [] }
-        let lag = archive.lagMs == 0 ? "up to date" : "lag \(Durations.fixed(Double(archive.lagMs) / 1_000, places: 2)) s"
+        let furthest = statuses.filter { $0.archive != nil }.max { $0.archive?.revision ?? 0 < $1.archive?.revision ?? 0 }
+        guard let witness = leader?.archive != nil ? leader : furthest, let archive = witness.archive else { return [] }
+        var lag = witness.isArchiveUpToDate ? "up to date" : "lag unknown"
+        if archive.lagMs > 0 { lag = "lag \(Durations.fixed(Double(archive.lagMs) / 1_000, places: 2)) s" }
         var lines = ["", "archive \(shown(archive.url)): revision \(archive.revision), \(lag)"]
         if !archive.problem.isEmpty { lines.append("  failing: \(shown(archive.problem))") }
         if !archive.restoreObstacle.isEmpty {
@@ -101,6 +105,13 @@ package struct ClusterPrinter: Sendable {
         if statuses.contains(where: { $0.archive?.gaps ?? 0 > 0 }) { lines.append("  it has had a gap: see swiftwater archive status") }
         return lines
             + statuses.filter { $0.archive == nil }.map { "  \($0.name) runs without --archive: nothing is archived while it leads" }
+    }
+
+    private static func archiveDoubts(_ reports: [MemberReport]) -> [String] {
+        reports.compactMap { report in
+            guard let problem = report.diagnosis?.archiveProblem, !problem.isEmpty else { return nil }
+            return "  \(report.label) cannot tell what the archive holds: \(shown(problem))"
+        }
     }
 
     private static func quotaUse(_ status: Wire.Status) -> String {
@@ -127,11 +138,11 @@ package struct ClusterPrinter: Sendable {
         return "its disk lost entries up to \(loss.through)\(loss.isRestored ? " (since recovered)" : ""): check it"
     }
 
-    private static func json(_ report: MemberReport, cause: String, lagMs: UInt64?) -> JSONText {
+    private static func json(_ report: MemberReport, lagMs: UInt64?) -> JSONText {
         var members: [(String, any JSONValue)] = [("name", report.name), ("address", "\(report.endpoint)")]
         switch report.answer {
         case .failure:
-            members += [("reachable", false), ("error", cause), ("state", report.presence.rawValue)]
+            members += [("reachable", false), ("error", report.cause), ("state", report.presence.rawValue)]
         case .success(let status):
             members += [
                 ("reachable", true), ("role", role(status)), ("term", status.term), ("leader", status.leader),
@@ -149,8 +160,8 @@ package struct ClusterPrinter: Sendable {
                 ]
             }
             if let left = status.certificateSecondsLeft { members.append(("certificate_seconds_left", left)) }
-            if let archive = status.archive { members.append(("archive", json(archive))) }
-            if !cause.isEmpty { members.append(("obstacle", cause)) }
+            if let archive = status.archive { members.append(("archive", json(archive, isUpToDate: status.isArchiveUpToDate))) }
+            if !report.cause.isEmpty { members.append(("obstacle", report.cause)) }
             if !status.rivals.isEmpty { members.append(("rivals", status.rivals)) }
             if !status.slowMembers.isEmpty { members.append(("slow_members", status.slowMembers.map(json))) }
             if !status.wrongClocks.isEmpty { members.append(("wrong_clocks", status.wrongClocks.map(json))) }
@@ -160,8 +171,18 @@ package struct ClusterPrinter: Sendable {
                 members.append(("objections", status.objections.map { JSONText.of([("name", $0.name), ("reason", $0.reason)]) }))
             }
         }
+        if let diagnosis = report.diagnosis { members.append(("diagnosis", json(diagnosis))) }
         if let lagMs { members.append(("lag_ms", lagMs)) }
         return .of(members)
+    }
+
+    /// Without the steps: the member may offer a code that the assessment withholds.
+    private static func json(_ diagnosis: Diagnosis) -> JSONText {
+        let rivals = diagnosis.rivals.map { JSONText.of([("name", $0.name), ("cluster_id", "\($0.cluster)"), ("held", $0.isHeld)]) }
+        return .of([
+            ("cluster_id", "\(diagnosis.cluster)"), ("cause", diagnosis.cause.name), ("explanation", diagnosis.explanation),
+            ("rivals", rivals), ("archive_problem", diagnosis.archiveProblem),
+        ])
     }
 
     private static func json(_ clock: Wire.ClockOffset) -> JSONText { .of([("name", clock.name), ("offset_ms", Int(clock.offsetMs))]) }
@@ -172,11 +193,11 @@ package struct ClusterPrinter: Sendable {
         .of([("name", slow.name), ("cause", slow.slowness.cause.rawValue), ("time_ms", slow.slowness.time.milliseconds)])
     }
 
-    private static func json(_ archive: Wire.ArchiveStatus) -> JSONText {
+    private static func json(_ archive: Wire.ArchiveStatus, isUpToDate: Bool) -> JSONText {
         .of([
             ("url", archive.url), ("timeline", archive.timeline), ("revision", archive.revision), ("lag_ms", archive.lagMs),
             ("problem", archive.problem), ("gaps", archive.gaps), ("forks", archive.forks), ("interval_ms", archive.intervalMs),
-            ("restore_obstacle", archive.restoreObstacle),
+            ("restore_obstacle", archive.restoreObstacle), ("up_to_date", isUpToDate),
         ])
     }
 

@@ -139,7 +139,7 @@ extension World {
         checkVerdicts()
         for member in members {
             let isReady = member.process.map { $0.node.whyNotReady == nil } == true && !member.isPaused
-            let promisesReads = !isReady && member.isLeader && verdict(of: member)?.advice.hasPrefix("Reads") == true
+            let promisesReads = !isReady && member.isLeader && verdict(of: member)?.steps.contains { $0.kind == .read } == true
             if !isReady, !promisesReads { service?.excusedAt[member.number - 1] = now }
             guard let since = service?.excusedAt[member.number - 1], now > since + Self.longestReadyWithoutRead else { continue }
             report("readiness", member, "says that \(isReady ? "it is ready" : "reads work"), and has answered no read for 6 s")

@@ -29,7 +29,7 @@ extension World {
                 report("verdict", member, "says '\(verdict.level.name): \(verdict.advice)', although no write has committed for 10 s")
             }
             let commits = member.isLeader && member.process?.node.replica.hasCommittedInTerm == true
-            if commits, verdict.title == "Writes stalled", now - lastCommitAt < Self.longestSlowCommit {
+            if commits, verdict.condition == .writesStalled, now - lastCommitAt < Self.longestSlowCommit {
                 report("verdict", member, "says that writes are stalled, although they commit")
             }
         }

@@ -6,6 +6,16 @@ from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
 
+CAUSE_CONVERTING: Cause
+CAUSE_HELD: Cause
+CAUSE_MISDIRECTED: Cause
+CAUSE_NONE: Cause
+CAUSE_NO_CLUSTER: Cause
+CAUSE_NO_QUORUM: Cause
+CAUSE_REBUILDING: Cause
+CAUSE_REMOVED: Cause
+CAUSE_REPAIRING: Cause
+CAUSE_STARTING: Cause
 CHANGE_STATUS_NOT_LEADER: ChangeStatus
 CHANGE_STATUS_OK: ChangeStatus
 CHANGE_STATUS_TIMEOUT: ChangeStatus
@@ -40,6 +50,17 @@ STANDING_JOINING: Standing
 STANDING_LEARNER: Standing
 STANDING_UNSPECIFIED: Standing
 STANDING_VOTER: Standing
+STEP_KIND_CHOOSE_TIMELINE: StepKind
+STEP_KIND_CLEAR_EARLIER_DATA: StepKind
+STEP_KIND_FOLLOW: StepKind
+STEP_KIND_OTHER: StepKind
+STEP_KIND_PROMOTE: StepKind
+STEP_KIND_READ: StepKind
+STEP_KIND_REBUILD: StepKind
+STEP_KIND_RESTORE: StepKind
+STEP_KIND_START: StepKind
+STEP_KIND_UNSET: StepKind
+STEP_KIND_WAIT: StepKind
 
 class AddServerRequest(_message.Message):
     __slots__ = ["address", "from_newcomer", "learner", "name"]
@@ -121,6 +142,22 @@ class Configuration(_message.Message):
     reservations: _containers.RepeatedCompositeFieldContainer[Reservation]
     def __init__(self, members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., index: _Optional[int] = ..., reservations: _Optional[_Iterable[_Union[Reservation, _Mapping]]] = ...) -> None: ...
 
+class Diagnosis(_message.Message):
+    __slots__ = ["archive_problem", "cause", "cluster_id", "explanation", "rivals", "steps"]
+    ARCHIVE_PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    CAUSE_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    EXPLANATION_FIELD_NUMBER: _ClassVar[int]
+    RIVALS_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    archive_problem: str
+    cause: Cause
+    cluster_id: int
+    explanation: str
+    rivals: _containers.RepeatedCompositeFieldContainer[Rival]
+    steps: _containers.RepeatedCompositeFieldContainer[Step]
+    def __init__(self, cluster_id: _Optional[int] = ..., cause: _Optional[_Union[Cause, str]] = ..., explanation: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[Step, _Mapping]]] = ..., rivals: _Optional[_Iterable[_Union[Rival, _Mapping]]] = ..., archive_problem: _Optional[str] = ...) -> None: ...
+
 class EventsRequest(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
@@ -152,18 +189,22 @@ class FolderSize(_message.Message):
     def __init__(self, name: _Optional[bytes] = ..., folder: bool = ..., keys: _Optional[int] = ..., bytes: _Optional[int] = ...) -> None: ...
 
 class Health(_message.Message):
-    __slots__ = ["advice", "level", "priority", "reason", "title"]
+    __slots__ = ["advice", "condition", "level", "priority", "reason", "steps", "title"]
     ADVICE_FIELD_NUMBER: _ClassVar[int]
+    CONDITION_FIELD_NUMBER: _ClassVar[int]
     LEVEL_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
     TITLE_FIELD_NUMBER: _ClassVar[int]
     advice: str
+    condition: str
     level: HealthLevel
     priority: int
     reason: str
+    steps: _containers.RepeatedCompositeFieldContainer[Step]
     title: str
-    def __init__(self, level: _Optional[_Union[HealthLevel, str]] = ..., title: _Optional[str] = ..., reason: _Optional[str] = ..., advice: _Optional[str] = ..., priority: _Optional[int] = ...) -> None: ...
+    def __init__(self, level: _Optional[_Union[HealthLevel, str]] = ..., title: _Optional[str] = ..., reason: _Optional[str] = ..., advice: _Optional[str] = ..., priority: _Optional[int] = ..., condition: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[Step, _Mapping]]] = ...) -> None: ...
 
 class History(_message.Message):
     __slots__ = ["age_ms", "bytes", "bytes_in_use"]
@@ -420,6 +461,16 @@ class RevisionAtResponse(_message.Message):
     revision: int
     def __init__(self, revision: _Optional[int] = ...) -> None: ...
 
+class Rival(_message.Message):
+    __slots__ = ["cluster_id", "held", "name"]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: int
+    held: bool
+    name: str
+    def __init__(self, name: _Optional[str] = ..., cluster_id: _Optional[int] = ..., held: bool = ...) -> None: ...
+
 class SetHistoryRequest(_message.Message):
     __slots__ = ["age_ms", "bytes"]
     AGE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -483,7 +534,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ["address", "applied_index", "archive", "certificate_seconds_left", "cluster_id", "commit_index", "compacted_revision", "feature_level", "first_log_index", "health", "history", "last_log_index", "leader", "leader_address", "learner_lags", "lossy_links", "lost_entries", "member_id", "members", "name", "objections", "obstacle", "peer_address", "quota_bytes", "remedy", "removed", "reservations", "revision", "rivals", "role", "slow_members", "store_bytes", "supported_feature_level", "term", "uptime_ms", "version", "wrong_clocks"]
+    __slots__ = ["address", "applied_index", "archive", "certificate_seconds_left", "cluster_id", "commit_index", "compacted_revision", "diagnosis", "feature_level", "first_log_index", "health", "history", "last_log_index", "leader", "leader_address", "learner_lags", "lossy_links", "lost_entries", "member_id", "members", "name", "objections", "obstacle", "peer_address", "quota_bytes", "remedy", "removed", "reservations", "revision", "rivals", "role", "slow_members", "store_bytes", "supported_feature_level", "term", "uptime_ms", "version", "wrong_clocks"]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
     ARCHIVE_FIELD_NUMBER: _ClassVar[int]
@@ -491,6 +542,7 @@ class StatusResponse(_message.Message):
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     COMMIT_INDEX_FIELD_NUMBER: _ClassVar[int]
     COMPACTED_REVISION_FIELD_NUMBER: _ClassVar[int]
+    DIAGNOSIS_FIELD_NUMBER: _ClassVar[int]
     FEATURE_LEVEL_FIELD_NUMBER: _ClassVar[int]
     FIRST_LOG_INDEX_FIELD_NUMBER: _ClassVar[int]
     HEALTH_FIELD_NUMBER: _ClassVar[int]
@@ -528,6 +580,7 @@ class StatusResponse(_message.Message):
     cluster_id: int
     commit_index: int
     compacted_revision: int
+    diagnosis: Diagnosis
     feature_level: int
     first_log_index: int
     health: Health
@@ -558,7 +611,21 @@ class StatusResponse(_message.Message):
     uptime_ms: int
     version: str
     wrong_clocks: _containers.RepeatedCompositeFieldContainer[ClockOffset]
-    def __init__(self, role: _Optional[_Union[Role, str]] = ..., term: _Optional[int] = ..., leader: _Optional[str] = ..., last_log_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., name: _Optional[str] = ..., member_id: _Optional[int] = ..., cluster_id: _Optional[int] = ..., address: _Optional[str] = ..., first_log_index: _Optional[int] = ..., revision: _Optional[int] = ..., leader_address: _Optional[str] = ..., removed: bool = ..., lost_entries: _Optional[_Iterable[_Union[LostEntries, _Mapping]]] = ..., compacted_revision: _Optional[int] = ..., history: _Optional[_Union[History, _Mapping]] = ..., certificate_seconds_left: _Optional[int] = ..., objections: _Optional[_Iterable[_Union[Objection, _Mapping]]] = ..., feature_level: _Optional[int] = ..., supported_feature_level: _Optional[int] = ..., store_bytes: _Optional[int] = ..., quota_bytes: _Optional[int] = ..., reservations: _Optional[_Iterable[_Union[Reservation, _Mapping]]] = ..., peer_address: _Optional[str] = ..., archive: _Optional[_Union[ArchiveStatus, _Mapping]] = ..., obstacle: _Optional[str] = ..., rivals: _Optional[str] = ..., slow_members: _Optional[_Iterable[_Union[SlowMember, _Mapping]]] = ..., health: _Optional[_Union[Health, _Mapping]] = ..., wrong_clocks: _Optional[_Iterable[_Union[ClockOffset, _Mapping]]] = ..., lossy_links: _Optional[_Iterable[_Union[LossyLink, _Mapping]]] = ..., learner_lags: _Optional[_Iterable[_Union[LearnerLag, _Mapping]]] = ..., remedy: _Optional[str] = ...) -> None: ...
+    def __init__(self, role: _Optional[_Union[Role, str]] = ..., term: _Optional[int] = ..., leader: _Optional[str] = ..., last_log_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., name: _Optional[str] = ..., member_id: _Optional[int] = ..., cluster_id: _Optional[int] = ..., address: _Optional[str] = ..., first_log_index: _Optional[int] = ..., revision: _Optional[int] = ..., leader_address: _Optional[str] = ..., removed: bool = ..., lost_entries: _Optional[_Iterable[_Union[LostEntries, _Mapping]]] = ..., compacted_revision: _Optional[int] = ..., history: _Optional[_Union[History, _Mapping]] = ..., certificate_seconds_left: _Optional[int] = ..., objections: _Optional[_Iterable[_Union[Objection, _Mapping]]] = ..., feature_level: _Optional[int] = ..., supported_feature_level: _Optional[int] = ..., store_bytes: _Optional[int] = ..., quota_bytes: _Optional[int] = ..., reservations: _Optional[_Iterable[_Union[Reservation, _Mapping]]] = ..., peer_address: _Optional[str] = ..., archive: _Optional[_Union[ArchiveStatus, _Mapping]] = ..., obstacle: _Optional[str] = ..., rivals: _Optional[str] = ..., slow_members: _Optional[_Iterable[_Union[SlowMember, _Mapping]]] = ..., health: _Optional[_Union[Health, _Mapping]] = ..., wrong_clocks: _Optional[_Iterable[_Union[ClockOffset, _Mapping]]] = ..., lossy_links: _Optional[_Iterable[_Union[LossyLink, _Mapping]]] = ..., learner_lags: _Optional[_Iterable[_Union[LearnerLag, _Mapping]]] = ..., remedy: _Optional[str] = ..., diagnosis: _Optional[_Union[Diagnosis, _Mapping]] = ...) -> None: ...
+
+class Step(_message.Message):
+    __slots__ = ["codes", "kind", "members", "replaced_cluster_id", "text"]
+    CODES_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    MEMBERS_FIELD_NUMBER: _ClassVar[int]
+    REPLACED_CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    codes: _containers.RepeatedScalarFieldContainer[str]
+    kind: StepKind
+    members: _containers.RepeatedScalarFieldContainer[str]
+    replaced_cluster_id: int
+    text: str
+    def __init__(self, kind: _Optional[_Union[StepKind, str]] = ..., members: _Optional[_Iterable[str]] = ..., codes: _Optional[_Iterable[str]] = ..., replaced_cluster_id: _Optional[int] = ..., text: _Optional[str] = ...) -> None: ...
 
 class TopRequest(_message.Message):
     __slots__ = ["seconds"]
@@ -626,6 +693,12 @@ class Role(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class Standing(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class Cause(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class StepKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class HealthLevel(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):

@@ -232,6 +232,141 @@ void   swiftwater__v1__status_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__status_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__diagnosis__init
+                     (Swiftwater__V1__Diagnosis         *message)
+{
+  static const Swiftwater__V1__Diagnosis init_value = SWIFTWATER__V1__DIAGNOSIS__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__diagnosis__get_packed_size
+                     (const Swiftwater__V1__Diagnosis *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__diagnosis__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__diagnosis__pack
+                     (const Swiftwater__V1__Diagnosis *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__diagnosis__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__diagnosis__pack_to_buffer
+                     (const Swiftwater__V1__Diagnosis *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__diagnosis__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__Diagnosis *
+       swiftwater__v1__diagnosis__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__Diagnosis *)
+     protobuf_c_message_unpack (&swiftwater__v1__diagnosis__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__diagnosis__free_unpacked
+                     (Swiftwater__V1__Diagnosis *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__diagnosis__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__step__init
+                     (Swiftwater__V1__Step         *message)
+{
+  static const Swiftwater__V1__Step init_value = SWIFTWATER__V1__STEP__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__step__get_packed_size
+                     (const Swiftwater__V1__Step *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__step__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__step__pack
+                     (const Swiftwater__V1__Step *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__step__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__step__pack_to_buffer
+                     (const Swiftwater__V1__Step *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__step__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__Step *
+       swiftwater__v1__step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__Step *)
+     protobuf_c_message_unpack (&swiftwater__v1__step__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__step__free_unpacked
+                     (Swiftwater__V1__Step *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__step__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__rival__init
+                     (Swiftwater__V1__Rival         *message)
+{
+  static const Swiftwater__V1__Rival init_value = SWIFTWATER__V1__RIVAL__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__rival__get_packed_size
+                     (const Swiftwater__V1__Rival *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__rival__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__rival__pack
+                     (const Swiftwater__V1__Rival *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__rival__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__rival__pack_to_buffer
+                     (const Swiftwater__V1__Rival *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__rival__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__Rival *
+       swiftwater__v1__rival__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__Rival *)
+     protobuf_c_message_unpack (&swiftwater__v1__rival__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__rival__free_unpacked
+                     (Swiftwater__V1__Rival *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__rival__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__clock_offset__init
                      (Swiftwater__V1__ClockOffset         *message)
 {
@@ -2571,7 +2706,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[37] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[38] =
 {
   {
     "role",
@@ -3017,6 +3152,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "diagnosis",
+    39,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, diagnosis),
+    &swiftwater__v1__diagnosis__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = address */
@@ -3026,6 +3173,7 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   11,   /* field[11] = cluster_id */
   4,   /* field[4] = commit_index */
   18,   /* field[18] = compacted_revision */
+  37,   /* field[37] = diagnosis */
   22,   /* field[22] = feature_level */
   13,   /* field[13] = first_log_index */
   32,   /* field[32] = health */
@@ -3061,7 +3209,7 @@ static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 37 }
+  { 0, 38 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -3071,11 +3219,268 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  37,
+  38,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
   2,  swiftwater__v1__status_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__status_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__diagnosis__field_descriptors[6] =
+{
+  {
+    "cluster_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Diagnosis, cluster_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cause",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Diagnosis, cause),
+    &swiftwater__v1__cause__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "explanation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Diagnosis, explanation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "steps",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Diagnosis, n_steps),
+    offsetof(Swiftwater__V1__Diagnosis, steps),
+    &swiftwater__v1__step__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "rivals",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Diagnosis, n_rivals),
+    offsetof(Swiftwater__V1__Diagnosis, rivals),
+    &swiftwater__v1__rival__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "archive_problem",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Diagnosis, archive_problem),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__diagnosis__field_indices_by_name[] = {
+  5,   /* field[5] = archive_problem */
+  1,   /* field[1] = cause */
+  0,   /* field[0] = cluster_id */
+  2,   /* field[2] = explanation */
+  4,   /* field[4] = rivals */
+  3,   /* field[3] = steps */
+};
+static const ProtobufCIntRange swiftwater__v1__diagnosis__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__diagnosis__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.Diagnosis",
+  "Diagnosis",
+  "Swiftwater__V1__Diagnosis",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__Diagnosis),
+  6,
+  swiftwater__v1__diagnosis__field_descriptors,
+  swiftwater__v1__diagnosis__field_indices_by_name,
+  1,  swiftwater__v1__diagnosis__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__diagnosis__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__step__field_descriptors[5] =
+{
+  {
+    "kind",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Step, kind),
+    &swiftwater__v1__step_kind__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "members",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__Step, n_members),
+    offsetof(Swiftwater__V1__Step, members),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "codes",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__Step, n_codes),
+    offsetof(Swiftwater__V1__Step, codes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "replaced_cluster_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Step, replaced_cluster_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "text",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Step, text),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__step__field_indices_by_name[] = {
+  2,   /* field[2] = codes */
+  0,   /* field[0] = kind */
+  1,   /* field[1] = members */
+  3,   /* field[3] = replaced_cluster_id */
+  4,   /* field[4] = text */
+};
+static const ProtobufCIntRange swiftwater__v1__step__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__step__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.Step",
+  "Step",
+  "Swiftwater__V1__Step",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__Step),
+  5,
+  swiftwater__v1__step__field_descriptors,
+  swiftwater__v1__step__field_indices_by_name,
+  1,  swiftwater__v1__step__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__step__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__rival__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Rival, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cluster_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Rival, cluster_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "held",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Rival, held),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__rival__field_indices_by_name[] = {
+  1,   /* field[1] = cluster_id */
+  2,   /* field[2] = held */
+  0,   /* field[0] = name */
+};
+static const ProtobufCIntRange swiftwater__v1__rival__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__rival__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.Rival",
+  "Rival",
+  "Swiftwater__V1__Rival",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__Rival),
+  3,
+  swiftwater__v1__rival__field_descriptors,
+  swiftwater__v1__rival__field_indices_by_name,
+  1,  swiftwater__v1__rival__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__rival__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__clock_offset__field_descriptors[2] =
@@ -3231,7 +3636,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__learner_lag__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__learner_lag__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__health__field_descriptors[5] =
+static const ProtobufCFieldDescriptor swiftwater__v1__health__field_descriptors[7] =
 {
   {
     "level",
@@ -3293,18 +3698,44 @@ static const ProtobufCFieldDescriptor swiftwater__v1__health__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "condition",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Health, condition),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "steps",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Health, n_steps),
+    offsetof(Swiftwater__V1__Health, steps),
+    &swiftwater__v1__step__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__health__field_indices_by_name[] = {
   3,   /* field[3] = advice */
+  5,   /* field[5] = condition */
   0,   /* field[0] = level */
   4,   /* field[4] = priority */
   2,   /* field[2] = reason */
+  6,   /* field[6] = steps */
   1,   /* field[1] = title */
 };
 static const ProtobufCIntRange swiftwater__v1__health__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__health__descriptor =
 {
@@ -3314,7 +3745,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__health__descriptor =
   "Swiftwater__V1__Health",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__Health),
-  5,
+  7,
   swiftwater__v1__health__field_descriptors,
   swiftwater__v1__health__field_indices_by_name,
   1,  swiftwater__v1__health__number_ranges,
@@ -5992,6 +6423,96 @@ const ProtobufCEnumDescriptor swiftwater__v1__standing__descriptor =
   swiftwater__v1__standing__enum_values_by_name,
   1,
   swiftwater__v1__standing__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue swiftwater__v1__cause__enum_values_by_number[10] =
+{
+  { "CAUSE_NONE", "SWIFTWATER__V1__CAUSE__CAUSE_NONE", 0 },
+  { "CAUSE_STARTING", "SWIFTWATER__V1__CAUSE__CAUSE_STARTING", 1 },
+  { "CAUSE_HELD", "SWIFTWATER__V1__CAUSE__CAUSE_HELD", 2 },
+  { "CAUSE_REMOVED", "SWIFTWATER__V1__CAUSE__CAUSE_REMOVED", 3 },
+  { "CAUSE_NO_QUORUM", "SWIFTWATER__V1__CAUSE__CAUSE_NO_QUORUM", 4 },
+  { "CAUSE_MISDIRECTED", "SWIFTWATER__V1__CAUSE__CAUSE_MISDIRECTED", 5 },
+  { "CAUSE_NO_CLUSTER", "SWIFTWATER__V1__CAUSE__CAUSE_NO_CLUSTER", 6 },
+  { "CAUSE_CONVERTING", "SWIFTWATER__V1__CAUSE__CAUSE_CONVERTING", 7 },
+  { "CAUSE_REPAIRING", "SWIFTWATER__V1__CAUSE__CAUSE_REPAIRING", 8 },
+  { "CAUSE_REBUILDING", "SWIFTWATER__V1__CAUSE__CAUSE_REBUILDING", 9 },
+};
+static const ProtobufCIntRange swiftwater__v1__cause__value_ranges[] = {
+{0, 0},{0, 10}
+};
+static const ProtobufCEnumValueIndex swiftwater__v1__cause__enum_values_by_name[10] =
+{
+  { "CAUSE_CONVERTING", 7 },
+  { "CAUSE_HELD", 2 },
+  { "CAUSE_MISDIRECTED", 5 },
+  { "CAUSE_NONE", 0 },
+  { "CAUSE_NO_CLUSTER", 6 },
+  { "CAUSE_NO_QUORUM", 4 },
+  { "CAUSE_REBUILDING", 9 },
+  { "CAUSE_REMOVED", 3 },
+  { "CAUSE_REPAIRING", 8 },
+  { "CAUSE_STARTING", 1 },
+};
+const ProtobufCEnumDescriptor swiftwater__v1__cause__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.Cause",
+  "Cause",
+  "Swiftwater__V1__Cause",
+  "swiftwater.v1",
+  10,
+  swiftwater__v1__cause__enum_values_by_number,
+  10,
+  swiftwater__v1__cause__enum_values_by_name,
+  1,
+  swiftwater__v1__cause__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue swiftwater__v1__step_kind__enum_values_by_number[11] =
+{
+  { "STEP_KIND_OTHER", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_OTHER", 0 },
+  { "STEP_KIND_WAIT", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_WAIT", 1 },
+  { "STEP_KIND_START", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_START", 2 },
+  { "STEP_KIND_REBUILD", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_REBUILD", 3 },
+  { "STEP_KIND_FOLLOW", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_FOLLOW", 4 },
+  { "STEP_KIND_UNSET", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_UNSET", 5 },
+  { "STEP_KIND_RESTORE", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_RESTORE", 6 },
+  { "STEP_KIND_CHOOSE_TIMELINE", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_CHOOSE_TIMELINE", 7 },
+  { "STEP_KIND_CLEAR_EARLIER_DATA", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_CLEAR_EARLIER_DATA", 8 },
+  { "STEP_KIND_PROMOTE", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_PROMOTE", 9 },
+  { "STEP_KIND_READ", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_READ", 10 },
+};
+static const ProtobufCIntRange swiftwater__v1__step_kind__value_ranges[] = {
+{0, 0},{0, 11}
+};
+static const ProtobufCEnumValueIndex swiftwater__v1__step_kind__enum_values_by_name[11] =
+{
+  { "STEP_KIND_CHOOSE_TIMELINE", 7 },
+  { "STEP_KIND_CLEAR_EARLIER_DATA", 8 },
+  { "STEP_KIND_FOLLOW", 4 },
+  { "STEP_KIND_OTHER", 0 },
+  { "STEP_KIND_PROMOTE", 9 },
+  { "STEP_KIND_READ", 10 },
+  { "STEP_KIND_REBUILD", 3 },
+  { "STEP_KIND_RESTORE", 6 },
+  { "STEP_KIND_START", 2 },
+  { "STEP_KIND_UNSET", 5 },
+  { "STEP_KIND_WAIT", 1 },
+};
+const ProtobufCEnumDescriptor swiftwater__v1__step_kind__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.StepKind",
+  "StepKind",
+  "Swiftwater__V1__StepKind",
+  "swiftwater.v1",
+  11,
+  swiftwater__v1__step_kind__enum_values_by_number,
+  11,
+  swiftwater__v1__step_kind__enum_values_by_name,
+  1,
+  swiftwater__v1__step_kind__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCEnumValue swiftwater__v1__health_level__enum_values_by_number[4] =

@@ -21,6 +21,9 @@ typedef struct Swiftwater__V1__Reservation Swiftwater__V1__Reservation;
 typedef struct Swiftwater__V1__Configuration Swiftwater__V1__Configuration;
 typedef struct Swiftwater__V1__StatusRequest Swiftwater__V1__StatusRequest;
 typedef struct Swiftwater__V1__StatusResponse Swiftwater__V1__StatusResponse;
+typedef struct Swiftwater__V1__Diagnosis Swiftwater__V1__Diagnosis;
+typedef struct Swiftwater__V1__Step Swiftwater__V1__Step;
+typedef struct Swiftwater__V1__Rival Swiftwater__V1__Rival;
 typedef struct Swiftwater__V1__ClockOffset Swiftwater__V1__ClockOffset;
 typedef struct Swiftwater__V1__LossyLink Swiftwater__V1__LossyLink;
 typedef struct Swiftwater__V1__LearnerLag Swiftwater__V1__LearnerLag;
@@ -116,6 +119,54 @@ typedef enum _Swiftwater__V1__Standing {
   SWIFTWATER__V1__STANDING__STANDING_JOINING = 3
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__STANDING)
 } Swiftwater__V1__Standing;
+/*
+ * Later versions may add causes.
+ */
+typedef enum _Swiftwater__V1__Cause {
+  SWIFTWATER__V1__CAUSE__CAUSE_NONE = 0,
+  SWIFTWATER__V1__CAUSE__CAUSE_STARTING = 1,
+  SWIFTWATER__V1__CAUSE__CAUSE_HELD = 2,
+  SWIFTWATER__V1__CAUSE__CAUSE_REMOVED = 3,
+  SWIFTWATER__V1__CAUSE__CAUSE_NO_QUORUM = 4,
+  /*
+   * Some voters' addresses lead to other members of this cluster, so those voters may be running.
+   */
+  SWIFTWATER__V1__CAUSE__CAUSE_MISDIRECTED = 5,
+  /*
+   * The member is empty, and has yet to found or join a cluster.
+   */
+  SWIFTWATER__V1__CAUSE__CAUSE_NO_CLUSTER = 6,
+  SWIFTWATER__V1__CAUSE__CAUSE_CONVERTING = 7,
+  SWIFTWATER__V1__CAUSE__CAUSE_REPAIRING = 8,
+  SWIFTWATER__V1__CAUSE__CAUSE_REBUILDING = 9
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__CAUSE)
+} Swiftwater__V1__Cause;
+/*
+ * Later versions may add kinds.
+ */
+typedef enum _Swiftwater__V1__StepKind {
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_OTHER = 0,
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_WAIT = 1,
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_START = 2,
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_REBUILD = 3,
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_FOLLOW = 4,
+  /*
+   * Remove a follow code from the settings.
+   */
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_UNSET = 5,
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_RESTORE = 6,
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_CHOOSE_TIMELINE = 7,
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_CLEAR_EARLIER_DATA = 8,
+  /*
+   * Make learners voters.
+   */
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_PROMOTE = 9,
+  /*
+   * Only in Health: consistent reads work.
+   */
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_READ = 10
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__STEP_KIND)
+} Swiftwater__V1__StepKind;
 typedef enum _Swiftwater__V1__HealthLevel {
   SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_UNSPECIFIED = 0,
   SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_HEALTHY = 1,
@@ -419,7 +470,7 @@ struct  Swiftwater__V1__StatusResponse
    */
   ProtobufCBinaryData obstacle;
   /*
-   * Names the other clusters that answer at its members' addresses. Empty if there is none.
+   * Names the other clusters that answer at its members' addresses. Empty if there is none, or if all their members are held.
    */
   ProtobufCBinaryData rivals;
   /*
@@ -451,10 +502,96 @@ struct  Swiftwater__V1__StatusResponse
    * "Remedy for cluster ID: ", and names any value for --recovery-choice. `obstacle` ends with the same words.
    */
   ProtobufCBinaryData remedy;
+  /*
+   * `obstacle`, `rivals` and `remedy` as fields. Absent from 0.5.0 and earlier.
+   */
+  Swiftwater__V1__Diagnosis *diagnosis;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL}, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL} }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL}, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, NULL }
+
+
+/*
+ * Why a member does not serve, and what its operator can do. Programs decide by the fields; the texts are for people. A member that
+ * refuses Status sends it in the trailer `swiftwater-diagnosis-bin`.
+ */
+struct  Swiftwater__V1__Diagnosis
+{
+  ProtobufCMessage base;
+  /*
+   * The cluster whose data the member has, or which it is to join; 0 if there is none.
+   */
+  uint64_t cluster_id;
+  Swiftwater__V1__Cause cause;
+  /*
+   * The cause in words.
+   */
+  ProtobufCBinaryData explanation;
+  /*
+   * The harmless one comes first. A member that serves may have some for other members.
+   */
+  size_t n_steps;
+  Swiftwater__V1__Step **steps;
+  size_t n_rivals;
+  Swiftwater__V1__Rival **rivals;
+  /*
+   * Why a member without a leader cannot tell what the archive holds of its cluster. Empty if it can, or has no archive.
+   */
+  ProtobufCBinaryData archive_problem;
+};
+#define SWIFTWATER__V1__DIAGNOSIS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__diagnosis__descriptor) \
+    , 0, SWIFTWATER__V1__CAUSE__CAUSE_NONE, {0,NULL}, 0,NULL, 0,NULL, {0,NULL} }
+
+
+/*
+ * One thing that an operator can do.
+ */
+struct  Swiftwater__V1__Step
+{
+  ProtobufCMessage base;
+  Swiftwater__V1__StepKind kind;
+  /*
+   * The names of the members on which to act.
+   */
+  size_t n_members;
+  ProtobufCBinaryData *members;
+  /*
+   * Values for --recovery-choice.
+   */
+  size_t n_codes;
+  ProtobufCBinaryData *codes;
+  /*
+   * The cluster whose data a follow code gives up; 0 for other steps.
+   */
+  uint64_t replaced_cluster_id;
+  /*
+   * Whole sentences. Empty if the explanation says it all.
+   */
+  ProtobufCBinaryData text;
+};
+#define SWIFTWATER__V1__STEP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__step__descriptor) \
+    , SWIFTWATER__V1__STEP_KIND__STEP_KIND_OTHER, 0,NULL, 0,NULL, 0, {0,NULL} }
+
+
+/*
+ * A member of another cluster that answers in the place of one of this cluster's, or counts this member as its own.
+ */
+struct  Swiftwater__V1__Rival
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData name;
+  uint64_t cluster_id;
+  /*
+   * A held member serves nobody.
+   */
+  protobuf_c_boolean held;
+};
+#define SWIFTWATER__V1__RIVAL__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__rival__descriptor) \
+    , {0,NULL}, 0, 0 }
 
 
 struct  Swiftwater__V1__ClockOffset
@@ -525,10 +662,19 @@ struct  Swiftwater__V1__Health
    * Among several members' verdicts, take the one with the highest priority, and then the one from the newest term.
    */
   uint32_t priority;
+  /*
+   * `title` for programs, such as "no_majority". Later versions may add conditions. Empty from 0.5.0 and earlier.
+   */
+  ProtobufCBinaryData condition;
+  /*
+   * `advice` as fields. Empty from 0.5.0 and earlier.
+   */
+  size_t n_steps;
+  Swiftwater__V1__Step **steps;
 };
 #define SWIFTWATER__V1__HEALTH__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__health__descriptor) \
-    , SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_UNSPECIFIED, {0,NULL}, {0,NULL}, {0,NULL}, 0 }
+    , SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_UNSPECIFIED, {0,NULL}, {0,NULL}, {0,NULL}, 0, {0,NULL}, 0,NULL }
 
 
 struct  Swiftwater__V1__EventsRequest
@@ -562,7 +708,7 @@ struct  Swiftwater__V1__NotableEvent
    */
   uint64_t time_ms;
   /*
-   * "start", "election", "member", "disk", "quota" or "health". Later versions may add kinds.
+   * "start", "election", "member", "connection", "disk", "quota" or "health". Later versions may add kinds.
    */
   ProtobufCBinaryData kind;
   /*
@@ -1439,6 +1585,63 @@ Swiftwater__V1__StatusResponse *
 void   swiftwater__v1__status_response__free_unpacked
                      (Swiftwater__V1__StatusResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__Diagnosis methods */
+void   swiftwater__v1__diagnosis__init
+                     (Swiftwater__V1__Diagnosis         *message);
+size_t swiftwater__v1__diagnosis__get_packed_size
+                     (const Swiftwater__V1__Diagnosis   *message);
+size_t swiftwater__v1__diagnosis__pack
+                     (const Swiftwater__V1__Diagnosis   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__diagnosis__pack_to_buffer
+                     (const Swiftwater__V1__Diagnosis   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__Diagnosis *
+       swiftwater__v1__diagnosis__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__diagnosis__free_unpacked
+                     (Swiftwater__V1__Diagnosis *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__Step methods */
+void   swiftwater__v1__step__init
+                     (Swiftwater__V1__Step         *message);
+size_t swiftwater__v1__step__get_packed_size
+                     (const Swiftwater__V1__Step   *message);
+size_t swiftwater__v1__step__pack
+                     (const Swiftwater__V1__Step   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__step__pack_to_buffer
+                     (const Swiftwater__V1__Step   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__Step *
+       swiftwater__v1__step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__step__free_unpacked
+                     (Swiftwater__V1__Step *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__Rival methods */
+void   swiftwater__v1__rival__init
+                     (Swiftwater__V1__Rival         *message);
+size_t swiftwater__v1__rival__get_packed_size
+                     (const Swiftwater__V1__Rival   *message);
+size_t swiftwater__v1__rival__pack
+                     (const Swiftwater__V1__Rival   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__rival__pack_to_buffer
+                     (const Swiftwater__V1__Rival   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__Rival *
+       swiftwater__v1__rival__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__rival__free_unpacked
+                     (Swiftwater__V1__Rival *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__ClockOffset methods */
 void   swiftwater__v1__clock_offset__init
                      (Swiftwater__V1__ClockOffset         *message);
@@ -2311,6 +2514,15 @@ typedef void (*Swiftwater__V1__StatusRequest_Closure)
 typedef void (*Swiftwater__V1__StatusResponse_Closure)
                  (const Swiftwater__V1__StatusResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__Diagnosis_Closure)
+                 (const Swiftwater__V1__Diagnosis *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__Step_Closure)
+                 (const Swiftwater__V1__Step *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__Rival_Closure)
+                 (const Swiftwater__V1__Rival *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__ClockOffset_Closure)
                  (const Swiftwater__V1__ClockOffset *message,
                   void *closure_data);
@@ -2454,6 +2666,8 @@ typedef void (*Swiftwater__V1__TopResponse_Closure)
 
 extern const ProtobufCEnumDescriptor    swiftwater__v1__role__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__standing__descriptor;
+extern const ProtobufCEnumDescriptor    swiftwater__v1__cause__descriptor;
+extern const ProtobufCEnumDescriptor    swiftwater__v1__step_kind__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__health_level__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__entry_kind__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__change_status__descriptor;
@@ -2462,6 +2676,9 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__reservation__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__configuration__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__diagnosis__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__step__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__rival__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__clock_offset__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lossy_link__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__learner_lag__descriptor;
