@@ -20,7 +20,7 @@ def test_a_member_assesses_the_answers_that_the_page_has_gathered(page):
         states = [{"name": name, "cluster_id": "7", "health": health, "diagnosis": diagnosis(code, code)} for name, code in codes.items()]
         return page.page.evaluate("""async (states) => {
           const [{ Assessor }, { API }] = await Promise.all([import('./remedy.js'), import('./feed.js')]);
-          const feed = { reachable: ['n1'], state: () => states[0], origin: () => '' };
+          const feed = { reachable: ['n1'], state: () => states[0], origin: () => location.origin };
           const assessor = new Assessor(feed, new API(feed));
           for (let round = 0; ; round += 1) {
             const found = assessor.about({ answering: states.map((state) => ({ state })), level: 'down', advice: '' });
