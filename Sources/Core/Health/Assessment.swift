@@ -62,9 +62,10 @@ public struct Assessment: Sendable {
             verdict = .rival(reason, isDown: isDown)
             judge = nil
         }
-        guard let given = verdict else { return }
-        let steps = given.steps.flatMap { corrected($0, isDown: given.level == .down, by: named) }
-        verdict?.steps = steps
+        guard var shown = verdict else { return }
+        let isDown = shown.level == .down
+        shown.steps = shown.steps.flatMap { corrected($0, isDown: isDown, by: named) }
+        verdict = shown
     }
 
     private static func bestInformed(_ answers: [Answer]) -> Answer? {
@@ -107,7 +108,8 @@ public struct Assessment: Sendable {
         let candidates = current.map { disagreement(about: $0, among: current) ?? $0 }
         var chosen: [Offer] = []
         for offer in candidates.sorted(by: { $0.rank > $1.rank }) where !chosen.contains(where: { $0.covers(offer) }) {
-            chosen.append(offer)
+            let hasBetter = offer.codes.isEmpty && candidates.contains { $0.cluster == offer.cluster && !$0.codes.isEmpty }
+            if !hasBetter || offer.has(.promote) { chosen.append(offer) }
         }
         var remedies = chosen.map(\.remedy)
         for answer in answers where !answer.sentence.isEmpty && !remedies.contains(where: { $0.paragraph == answer.sentence }) {
