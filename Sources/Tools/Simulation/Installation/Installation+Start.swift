@@ -59,6 +59,8 @@ extension Installation {
         if hasRelease { check(verdict, of: machine) }
         if case .startOver(let parting) = verdict { witness(parting, on: machine) }
         switch verdict {
+        case .hold where isStranger(machine), .refuse where isStranger(machine):
+            report("strangers", machine, "of an unrelated cluster cannot start")
         case .wait, .hold: break
         case .run:
             installer.lastRemedies[machine.number] = nil

@@ -32,6 +32,7 @@ final class Installation: Fleet {
     var release = Release()
     var pedigree = Pedigree()
     var disasters = Disasters()
+    var complications = Complications()
     private var healsAt = Instant.never
 
     var stormEnd: Instant { didSet { slowAnswersEnd = stormEnd.nanoseconds } }
@@ -139,7 +140,10 @@ final class Installation: Fleet {
         limits.dialPatience = .milliseconds(400)
     }
 
-    func archives(_ machine: Machine) -> Bool { release.hasArchive && (machine.flags.isAutomatic || kind == .recovered) }
+    func archives(_ machine: Machine) -> Bool {
+        release.hasArchive && (machine.flags.isAutomatic || kind == .recovered && !isStranger(machine))
+    }
+
     override var sharedArchive: Archive? { release.hasArchive ? release.archive : nil }
     override func attempt(_ work: StartWork, on machine: Machine) { carryOut(work, on: machine) }
     override func review(_ verdict: StartVerdict, of machine: Machine) { follow(verdict, of: machine) }

@@ -84,6 +84,8 @@ final class Machine {
     // The network
     /// Machines with different secrets never connect.
     var peerSecret = 0
+    /// Who has signed its certificate. Calls between machines with different authorities fail in TLS.
+    var authority = 0
     /// Until then, the others cannot resolve its name.
     var resolvesAt: UInt64 = 0
     /// Its name leads to the last of these machines instead: one for each fault that has moved its address.

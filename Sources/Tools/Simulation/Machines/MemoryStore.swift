@@ -7,6 +7,7 @@ final class MemoryStore: ObjectStore, @unchecked Sendable {
     var objects: [(path: String, content: Bytes)] = []
     /// Every call fails after so many more. Nil: none does.
     var callsUntilOutage: Int?
+    var isDenied = false
     private(set) var removedBases = 0
 
     init() {}
@@ -56,6 +57,7 @@ final class MemoryStore: ObjectStore, @unchecked Sendable {
     func discardDrafts(in folder: String) {}
 
     private func count() throws(ArchiveError) {
+        guard !isDenied else { throw ArchiveError(.denied, "the store denies access") }
         guard let left = callsUntilOutage else { return }
         guard left > 0 else { throw ArchiveError(.unavailable, "the store is away") }
         callsUntilOutage = left - 1
@@ -74,4 +76,14 @@ final class MemoryStore: ObjectStore, @unchecked Sendable {
         }
         return low
     }
+}
+
+/// A key that hides nothing. Its ID is enough to keep timelines apart.
+struct MemoryKey: ArchiveCipher, Equatable {
+    private static let tagBytes = 16
+    let keyID: String
+
+    func salt(count: Int) -> Bytes { Bytes(repeatElement(0, count: count)) }
+    func seal(_ plain: Bytes, context: Bytes, number: UInt64, head: Bytes) -> Bytes { Bytes(joining: [plain, salt(count: Self.tagBytes)]) }
+    func open(_ sealed: Bytes, context: Bytes, number: UInt64, head: Bytes) -> Bytes? { sealed[0..<sealed.count - Self.tagBytes] }
 }

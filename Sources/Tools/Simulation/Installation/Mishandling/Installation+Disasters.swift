@@ -20,7 +20,8 @@ extension Installation {
             if mode == .existing { founder.flags.mode = .majority }
         }
         release.slots = founders
-        if mode == .all, founders.count < 5, oneIn(2) {
+        let standbys = mode == .all && !oneIn(3) ? min(dice.number(1...3), 5 - founders.count) : 0
+        for _ in 0..<standbys {
             let standby = addMachine()
             standby.flags.join = founders[0].listing.hostPort
             standby.flags.isLearner = true
@@ -56,6 +57,7 @@ extension Installation {
         release.codes = []
         release.remedies = 0
         release.hasWriters = true
+        release.isOrderly = oneIn(2)
         callsHang = oneIn(3)
         let laggards = release.pods.filter { _ in oneIn(3) }
         return (release.hasArchive && oneIn(3) ? drill() : []) + [
@@ -76,7 +78,8 @@ extension Installation {
         let quorum = voters.count / 2 + 1
         var lost: [Machine] = []
         while voters.count >= quorum { lost.append(voters.remove(at: Int(dice.next(below: UInt64(voters.count))))) }
-        lost += voters.filter { _ in oneIn(4) }
+        let leavesOnlyLearners = members.contains { !$0.isVoter } && oneIn(2)
+        lost += voters.filter { _ in leavesOnlyLearners || oneIn(4) }
         // One of the lost is only damaged. It may be repaired, and the others may return in time, so then none of them loses its disk.
         let isDoubtful = oneIn(3) || lost.count == release.pods.count
         let damaged = isDoubtful ? lost.popLast() : nil
@@ -84,17 +87,19 @@ extension Installation {
         note(nil, "a disaster takes \(lost.map(\.name))")
         release.isHarmless = false
         disasters.begin()
+        complications = Complications()
         for pod in lost {
             cutPower(of: pod)
             disable(pod)
             if !isDoubtful, oneIn(2) { pod.volume = Volume() }
         }
         for pod in survivors where pod === damaged || isDoubtful && oneIn(5) { damageLog(of: pod) }
+        let absent = lost.filter { !isAutomatic || $0.volume.cluster != nil }
+        disasters.early = isDoubtful && oneIn(4) ? lost : []
+        if disasters.early.isEmpty { complicate(survivors: survivors, absent: absent, areIntact: isDoubtful, quorum: quorum) }
         survivors.forEach(enable)
         if isAutomatic { lost.filter { $0.volume.cluster == nil }.forEach(enable) }
-        disasters.early = isDoubtful && oneIn(4) ? lost : []
-        let stragglers = exchange(
-            &release.away, with: release.away + lost.map(\.number).filter { !members.isEmpty && !self.members[$0 - 1].isEnabled })
+        let stragglers = exchange(&release.away, with: release.away + absent.map(\.number))
         return [pause(15), convergence { [unowned self] in hasSteadyLeader }] + homecoming(of: lost, after: stragglers)
     }
 
@@ -105,16 +110,24 @@ extension Installation {
                 release.away.removeAll(where: numbers.contains)
                 for machine in numbers.map({ members[$0 - 1] }) where !machine.isEnabled { welcome(machine) }
             }
-            return [step, convergence()]
+            return [step, completion()]
         }
         let plan = Step.once("see who returns") { [unowned self] in
-            if let new = leaders.first?.volume.cluster, let old = disasters.replaced.last, disasters.hasRebuilt, !isAutomatic {
+            endComplications()
+            let isInvited = disasters.hasRebuilt && (!isAutomatic || complications.needsFollowCode)
+            if isInvited, let new = leaders.first?.volume.cluster, let old = disasters.replaced.last {
                 disasters.invitation = "\(FollowCode(new, replacing: old))"
             }
-            let mayMiss = disasters.hasRebuilt && release.episodesLeft > 0 && stragglers.isEmpty
+            let mayMiss = disasters.hasRebuilt && release.episodesLeft > 0 && stragglers.isEmpty && !complications.needsFollowCode
             let returning = lost.filter { $0.isEnabled || !mayMiss || !oneIn(4) || disasters.isReturnDue }.map(\.number)
+            // The survivors may be on their own for a long time.
+            if disasters.hasRebuilt, !disasters.isDisturbed, oneIn(2) { installer.steps.append(completion()) }
             installer.steps += bringBack(returning) + (stragglers.isEmpty ? [] : bringBack(stragglers))
             installer.steps += [pause(10), .once("check the recovery") { [unowned self] in checkRecovery() }]
+            installer.steps.append(
+                .once("set the slow clocks") { [unowned self] in
+                    for pod in release.slots { pod.clock.wallError = max(pod.clock.wallError, 0) }
+                })
             // The codes do no harm.
             let restart = Step.once("restart all") { [unowned self] in
                 release.isHarmless = true
@@ -122,13 +135,15 @@ extension Installation {
             }
             if oneIn(2) { installer.steps += [restart, convergence()] }
         }
-        return [pause(dice.next(below: 20)), plan]
+        let resume = Step.once("let the strangers run") { [unowned self] in complications.strangers.forEach(enable) }
+        return [resume, pause(dice.next(below: 20)), plan]
     }
 
     /// With the code that the rebuilt member has offered, or without one. An empty member that meets no other may found a cluster.
     private func welcome(_ machine: Machine) {
         let meetsLeader = leaders.contains { leader in machine.flags.others.contains(leader.listing) }
-        if let code = disasters.invitation, machine.volume.cluster == nil && !meetsLeader || oneIn(3) {
+        let needsCode = machine.volume.cluster == nil && !meetsLeader || complications.needsFollowCode
+        if let code = disasters.invitation, needsCode || oneIn(4) {
             if !release.codes.contains(code) { release.codes.append(code) }
             set(code, on: [machine])
         }
@@ -141,8 +156,14 @@ extension Installation {
     }
 
     /// The operator stops the lost members, as the remedy says. They may return all the same, at any moment of the rebuild.
-    func prepareRebuild(of member: Machine) {
+    func prepare(_ rebuild: Remedy.Rebuild, of member: Machine) {
+        for stranger in complications.strangers where rebuild.toStop.contains(stranger.name) { disable(stranger) }
+        for voter in complications.untrusted where !isStranger(voter) { disable(voter) }
         noteBestCopy(beside: member)
+        if member.clock.wallError < 0 {
+            let end = Salvage.end(of: member.disk)
+            complications.needsFollowCode = release.slots.contains { pedigree[$0] === pedigree[member] && Salvage.end(of: $0.disk) > end }
+        }
         guard !disasters.early.isEmpty else { return disturb() }
         disasters.isDisturbed = true
         disasters.isReturnDue = true

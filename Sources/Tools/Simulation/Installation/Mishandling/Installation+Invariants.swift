@@ -108,7 +108,6 @@ extension Installation {
         if isAutomatic, pedigree.archived[place].token != machine.flags.token {
             report("archive", "\(machine.name) writes into another owner's timeline")
         }
-        pedigree.archived[place].end = max(pedigree.archived[place].end, object.end.index)
         if object.end.index >= machine.last.appliedIndex { pedigree.archived[place].currentAt = history.writtenAt }
         if object.end.index >= history.firstWrite?.through ?? .last {
             pedigree.archived[place].writtenAt = min(pedigree.archived[place].writtenAt, time)

@@ -38,10 +38,60 @@ struct Disasters {
 // What must hold after each disaster.
 extension Installation {
     func checkWrite(of key: Bytes, at revision: UInt64, on machine: Machine) {
-        guard machine.peerSecret == 0, let cluster = machine.process?.node.identity.cluster else { return }
+        guard machine.peerSecret == 0, !isStranger(machine), let cluster = machine.process?.node.identity.cluster else { return }
         if disasters.replaced.contains(cluster) { report("one-cluster", machine, "takes a write, although its cluster was rebuilt") }
         if !disasters.revisions.insert(revision).inserted { report("revisions", machine, "issues revision \(revision) a second time") }
         disasters.acknowledged.append(key)
+    }
+
+    /// Once the remedies have stayed the same for a while.
+    func checkAdvice() {
+        for pod in release.pods { checkAdvice(remedies(of: pod), of: pod) }
+        for stranger in complications.strangers where leaders.isEmpty {
+            for case .follow(let follow) in remedies(of: stranger) where follow.code.cluster == stranger.volume.cluster {
+                report("advice", stranger, "of an unrelated cluster invites the last copy of another")
+            }
+        }
+    }
+
+    private func checkAdvice(_ remedies: [Remedy], of pod: Machine) {
+        let offersRebuild = remedies.contains { if case .rebuild = $0 { true } else { false } }
+        if offersRebuild, pod.process != nil, pod.clock.wallError < 0 {
+            guard case .correctClock? = remedies.first else { return report("advice", pod, "does not say first that its clock is slow") }
+        }
+        var hasOfferedRebuild = false
+        for remedy in remedies {
+            switch remedy {
+            case .rebuild(let rebuild):
+                hasOfferedRebuild = true
+                checkCaveats(of: rebuild, offeredBy: pod)
+            case .follow(let follow) where concernsStrangers(follow.code):
+                let isLastResort = hasOfferedRebuild || pod.process?.node.replica.leader != nil
+                if !isLastResort { report("advice", pod, "is told to follow an unrelated cluster before it is offered a rebuild") }
+                if follow.isRelative { report("advice", pod, "takes an unrelated cluster for a relative") }
+            default: break
+            }
+        }
+    }
+
+    private func checkCaveats(of rebuild: Remedy.Rebuild, offeredBy pod: Machine) {
+        if complications.mayHideQuorum { report("advice", pod, "offers a rebuild, although a quorum may run behind failed handshakes") }
+        for voter in complications.untrusted where voter.isUp && pedigree[voter] === pedigree[pod] {
+            guard Salvage.end(of: voter.disk) > rebuild.copy.end, !rebuild.unheard.contains(voter.name) else { continue }
+            report("advice", pod, "does not say that \(voter.name), which fails in TLS, may have a better copy")
+        }
+        guard let hidden = complications.hiddenArchive, rebuild.archiveDoubt == nil else { return }
+        if holdsMore(Archive(hidden.store, cipher: hidden.key), than: rebuild, of: pod) {
+            report("advice", pod, "does not say that the archive, which it cannot read, may have a better copy")
+        }
+    }
+
+    /// Only the timelines under the archive's own key count.
+    func holdsMore(_ archive: Archive, than rebuild: Remedy.Rebuild, of pod: Machine) -> Bool {
+        guard let cluster = pod.volume.cluster, let timelines = try? archive.readableTimelines(named: "\(cluster)") else { return false }
+        return timelines.compactMap { try? archive.catalog(of: $0).end }.contains {
+            LogPosition(index: $0.index, term: $0.term) > rebuild.copy.end
+        }
     }
 
     /// Reads the disks themselves, and not what their members tell.
@@ -73,6 +123,7 @@ extension Installation {
     }
 
     func witness(_ parting: Parting, on machine: Machine) {
+        if isStranger(machine) { return report("strangers", machine, "of an unrelated cluster stops serving: \(parting.reason)") }
         switch parting {
         case .rebuild(_, let record, _):
             guard let old = pedigree[machine] else { return }

@@ -31,6 +31,14 @@ extension Installation {
             }
     }
 
+    /// A cluster that was rebuilt must end with three voters if it has three members.
+    func completion() -> Step {
+        convergence(to: "get one complete cluster with enough voters") { [unowned self] in
+            guard isComplete, let configuration = leaders[0].process?.node.replica.configuration else { return false }
+            return pedigree[leaders[0]]?.parent == nil || configuration.members.count < 3 || configuration.voters.count >= 3
+        }
+    }
+
     /// As the chart's hook does. True once the cluster has no such member.
     @discardableResult
     func retire(beyond count: Int) -> Bool {
@@ -44,11 +52,11 @@ extension Installation {
     }
 
     /// The operator steps in when what the pods offer has stayed the same for some calm seconds.
-    func convergence(until isDone: (() -> Bool)? = nil) -> Step {
+    func convergence(to goal: String = "get one complete cluster", until isDone: (() -> Bool)? = nil) -> Step {
         var offered = [[Remedy]]()
         var since = time
         let patience = kind == .mishandled ? .seconds(6) : dice.milliseconds(1_200...3_000)
-        return Step("get one complete cluster") { [unowned self] in
+        return Step(goal) { [unowned self] in
             guard isCalm(since: time) else {
                 since = time
                 installer.deadline = time + .seconds(15)
@@ -71,7 +79,7 @@ extension Installation {
     }
 
     /// A pod that has exited has them in its log.
-    private func remedies(of pod: Machine) -> [Remedy] {
+    func remedies(of pod: Machine) -> [Remedy] {
         let current = pod.start?.remedies ?? []
         return current.isEmpty ? installer.lastRemedies[pod.number] ?? [] : current
     }
@@ -82,9 +90,12 @@ extension Installation {
 
     private func followRemedy() -> Bool {
         if kind == .mishandled { checkRivals() }
+        if kind == .recovered { checkAdvice() }
         var offers = release.pods.flatMap { pod in remedies(of: pod).map { (pod: pod, remedy: $0) } }
         while !offers.isEmpty {
-            let offer = offers.remove(at: Int(dice.next(below: UInt64(offers.count))))
+            let drawn = Int(dice.next(below: UInt64(offers.count)))
+            let first = offers.firstIndex { $0.pod === offers[drawn].pod } ?? drawn
+            let offer = offers.remove(at: release.isOrderly ? first : drawn)
             if carryOut(offer.remedy, offeredBy: offer.pod) { return true }
         }
         return false
@@ -93,15 +104,18 @@ extension Installation {
     /// False if there is nothing that the operator can do.
     private func carryOut(_ remedy: Remedy, offeredBy pod: Machine) -> Bool {
         switch remedy {
+        case .wait(.certificates): return correctCertificates()
         case .wait, .start(_, areListed: true): return false
         case .start:
             guard release.count < release.slots.count else { return false }
             note(nil, "the operator raises replicaCount")
             scale(to: release.slots.count)
         case .rebuild(let rebuild):
-            // The archive's outages end, so the operator never does without it.
-            guard !rebuild.passesOverArchive, let member = named([rebuild.member]).first else { return false }
-            if kind == .recovered { prepareRebuild(of: member) }
+            if rebuild.archiveDoubt != nil, mountArchive() { return true }
+            // The member has yet to notice that an outage is over.
+            if rebuild.archiveDoubt != nil, holdsMore(release.archive, than: rebuild, of: pod) { return false }
+            guard let member = named([rebuild.member]).first else { return false }
+            if kind == .recovered { prepare(rebuild, of: member) }
             choose(rebuild.code, for: [member])
         case .follow(let follow): return carryOut(follow, offeredBy: pod)
         case .unset(let code):
@@ -118,7 +132,14 @@ extension Installation {
             set(nil, on: [pod])
             restart([pod])
         case .restore: return isAutomatic && empty(release.pods)
-        case .promote: return false
+        case .promote(let names):
+            guard let name = names.first, pod.isLeader else { return false }
+            note(nil, "the operator promotes \(name)")
+            for learner in named([name]) { disasters.roles[learner.number]?.standing = .voter }
+            submit(.changeMembers(.setVoting(true, name: name)), to: pod)
+        case .correctClock:
+            note(nil, "the operator sets the clock of \(pod.name)")
+            return exchange(&pod.clock.wallError, with: 0) != 0
         case .chooseTimeline(let codes): choose(codes[Int(dice.next(below: UInt64(codes.count)))], for: release.pods)
         case .clearEarlierData where pod.volume.etcd != nil: return empty([pod])
         case .clearEarlierData: return exchange(&pod.volume.hasDataSetAside, with: false) || keepOneTimeline()
@@ -127,7 +148,9 @@ extension Installation {
     }
 
     private func carryOut(_ follow: Remedy.Follow, offeredBy pod: Machine) -> Bool {
-        guard let leader = leaders.first(where: { $0.volume.cluster == follow.code.cluster }) else { return false }
+        guard !concernsStrangers(follow.code), let leader = leaders.first(where: { $0.volume.cluster == follow.code.cluster }) else {
+            return false
+        }
         let others = release.pods.filter { $0.volume.cluster != follow.code.cluster }
         if pod.volume.cluster == follow.code.cluster, pod.start?.isHeld == true, !pedigree.isRolledBack(leader) {
             report("false-hold", "\(pod.name) is told to give up its data, which is that of the working cluster")

@@ -48,7 +48,6 @@ struct Pedigree {
         var writtenAt = Instant.never
         /// When its cluster had last acknowledged a write, as of its last idle mark or complete upload.
         var currentAt = Instant.zero
-        var end: Index = 0
     }
 
     private var histories: [History] = []

@@ -18,8 +18,9 @@ struct Release {
     var snapshots: [[Volume]] = []
 
     var hasArchive = false
-    let store = MemoryStore()
-    var archive: Archive { Archive(store, cipher: nil) }
+    var store = MemoryStore()
+    var key: MemoryKey?
+    var archive: Archive { Archive(store, cipher: key) }
     var isArchiveAway: Bool { store.callsUntilOutage != nil }
     /// By machine.
     var archivers: [Int: (archiver: Archiver, times: AppliedTimes)] = [:]
@@ -30,6 +31,8 @@ struct Release {
     var codes: [String] = []
     var isChoiceFresh: Bool { !codes.isEmpty }
     var hasWriters = true
+    /// The operator tries each member's remedies in their printed order.
+    var isOrderly = false
 
     var episodesLeft = 4
     /// Gives each episode, where a test does not want them drawn.
