@@ -56,6 +56,8 @@ public struct Plan: Sendable {
     var installations: [Installation.Kind] = []
     /// Whether the operator's episodes begin with a wrong clock wherever they can.
     var misdatesPods = false
+    /// Each mishandled episode starts a clone, which may fork the archive.
+    var clonesRelease = false
     /// Whether the members write an archive, which is restored from during the run.
     var hasArchive = false
     /// Whether a full disk also refuses to overwrite.

@@ -98,6 +98,7 @@ extension Plan {
             installations = sabotage.isOfRecovery ? [.recovered] : sabotage.isOfStart ? [.mishandled] : [.installed, .automatic]
         }
         misdatesPods = sabotage == .futureTimeTrusted
+        clonesRelease = sabotage == .anyChoiceAccepted
         if sabotage == .equalPriorityLeads { allowForPriorities() }
         if sabotage == .ownSilence { mixTimeouts() }
         if let conditions = sabotage.conditions { addTrial(conditions) }

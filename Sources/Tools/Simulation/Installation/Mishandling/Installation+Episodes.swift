@@ -39,6 +39,7 @@ extension Installation {
         let (pods, one) = (release.pods, release.pods[Int(dice.next(below: UInt64(release.count)))])
         let some = oneIn(3) ? pods : oneIn(2) ? [one] : pods.filter { $0 === one || oneIn(2) }
         if plan.misdatesPods, release.count >= 3 { return misdating(one) }
+        if plan.clonesRelease { return cloning() }
         // Growing matters most to a lone member, and forcing where only peers can tell of a successor.
         let likeliest: UInt64? = release.count == 1 ? 5 : release.hasArchive ? nil : 8
         switch (oneIn(3) ? likeliest : nil) ?? dice.next(below: 18) {
