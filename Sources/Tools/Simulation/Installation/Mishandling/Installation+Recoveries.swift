@@ -55,14 +55,14 @@ extension Installation {
     }
 
     private func checkAdvice(_ remedies: [Remedy], of pod: Machine) {
-        let offersRebuild = remedies.contains { if case .rebuild = $0 { true } else { false } }
-        if offersRebuild, pod.process != nil, pod.clock.wallError < 0 {
-            guard case .correctClock? = remedies.first else { return report("advice", pod, "does not say first that its clock is slow") }
-        }
+        // A member that has exited has logged only the code.
+        var hidesSlowClock = pod.isUp && pod.clock.wallError < 0
         var hasOfferedRebuild = false
         for remedy in remedies {
             switch remedy {
+            case .correctClock: hidesSlowClock = false
             case .rebuild(let rebuild):
+                if hidesSlowClock { report("advice", pod, "offers a rebuild without saying first that its clock is slow") }
                 hasOfferedRebuild = true
                 checkCaveats(of: rebuild, offeredBy: pod)
             case .follow(let follow) where concernsStrangers(follow.code):
