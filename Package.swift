@@ -254,7 +254,7 @@ let package = Package(
             "ReplicaTests",
             [
                 "VirtualDisk", "Start", "Archive", "Node", "Replica", "Watch", "Admission", "Storage", "Keyspace", "Consensus", "LogFormat",
-                "Base",
+                "Health", "Base",
             ],
             resources: [.copy("Golden")]),
         .testTarget(

@@ -94,6 +94,7 @@ extension Installation {
             if !isDoubtful, oneIn(2) { pod.volume = Volume() }
         }
         for pod in survivors where pod === damaged || isDoubtful && oneIn(5) { damageLog(of: pod) }
+        for pod in survivors where !isDoubtful && !lost.isEmpty && oneIn(8) { destroyState(of: pod) }
         let absent = lost.filter { !isAutomatic || $0.volume.cluster != nil }
         disasters.early = isDoubtful && oneIn(4) ? lost : []
         if disasters.early.isEmpty { complicate(survivors: survivors, absent: absent, areIntact: isDoubtful, quorum: quorum) }
@@ -187,6 +188,15 @@ extension Installation {
         guard let frame = Array(frames.dropFirst().suffix(12)).randomly(&dice) else { return }
         note(pod, "has its entry \(frame.header.firstIndex) damaged")
         pod.disk.damage(.segment(frame.header.segment)) { $0[frame.offset + Format.frameHeaderBytes + 2] ^= 1 }
+        pod.volume.wasDamaged = true
+    }
+
+    /// Only where the quorum is lost for good. A member that meets a leader of its cluster would exit, and have to be replaced.
+    private func destroyState(of pod: Machine) {
+        disable(pod)
+        guard pod.volume.cluster != nil else { return }
+        note(pod, "loses its term and vote")
+        damage(pod, .bothStates)
         pod.volume.wasDamaged = true
     }
 
