@@ -51,7 +51,7 @@ struct RecoveryEvidenceTests {
             }
         }
         #expect(scene.kinds == (parent == 1 ? [.follow] : [.start, .rebuild, .follow]))
-        #expect(scene.obstacle.contains("its data replaces all of theirs") == (parent != 1))
+        #expect(scene.obstacle.contains("replaces all data of n1") == (parent != 1))
         #expect(scene.rebuild?.toStop ?? [] == (parent != 1 && scene.diagnosis.cause == .held ? ["n2"] : []))
     }
 

@@ -42,10 +42,9 @@ extension Remedy {
                 + "or old members may serve beside the rebuilt cluster."
         case .rebuild(let rebuild):
             if case .rebuild? = earlier.last { return rebuild.text(if: "To go on without the archive,", settings) }
-            guard case .start(let names, _)? = earlier.first(where: { $0.step(text: "").kind == .start }) else {
-                return rebuild.text(if: "To go on with this cluster's data,", settings)
-            }
-            let lost = if case .start? = earlier.last { "that data" } else { "the data of \(names.listed)" }
+            let absent = earlier.flatMap { if case .start(let names, _) = $0 { names } else { [String]() } }
+            guard !absent.isEmpty else { return rebuild.text(if: "To go on with this cluster's data,", settings) }
+            let lost = if case .start? = earlier.last { "that data" } else { "the data of \(absent.listed)" }
             return rebuild.text(if: "If \(lost) is lost for good, stop any of those members that still run, and then", settings)
         case .follow(let follow): return follow.text(settings)
         case .unset(let code):
@@ -119,7 +118,7 @@ extension Remedy.Follow {
         let effect =
             isRelative
             ? "Any data is set aside in removed-ID\(loss)."
-            : "That cluster is unrelated, so its data replaces all of theirs, which is set aside in removed-ID."
+            : "That cluster is unrelated, so following it replaces all data of \(members.listed), which is set aside in removed-ID."
         return "To join cluster \(code.cluster), \(removals)\(step). \(effect)"
             + (admissions.isEmpty ? "" : " Then an administrator must run \(commands).")
     }
