@@ -80,8 +80,8 @@ def test_an_obsolete_variable_forces_nothing_and_old_volumes_are_held_after_a_fo
         assert_tells(member, "this member is held")
     assert refuses_writes(lost[0]) and http_get(f"{lost[0].client_url}/livez")[0] == 200
     assert_alert(lost[0], "held", "MemberHeld")
-    assert_alert(survivor, "rival_cluster", "RivalCluster")
-    assert "a rival cluster answers" in status(survivor)
+    eventually(lambda: "held with the data of another cluster" in status(survivor), "the survivor names the held members", pause=0.2)
+    assert "\nswiftwater_rival_cluster 0\n" in http_get(f"{survivor.client_url}/metrics")[1]
 
     wipe(*lost)
     wait_for_votes(members)
