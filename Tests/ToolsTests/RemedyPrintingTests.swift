@@ -100,9 +100,9 @@ struct RemedyPrintingTests {
     @Test("One remedy stands for all whose codes it contains")
     func duplicates() {
         let both = [wait, first, second].paragraph
-        #expect(chosen(held("n1", first), held("n2", wait, first)) == [first.text])
+        #expect(chosen(held("n1", first), held("n2", wait, first)) == [[wait, first].paragraph])
         #expect(chosen(held("n1", wait), held("n2", first), held("n3", wait, first, second)) == [both])
-        #expect(chosen(held("n1", wait), held("n2", wait, wait), held("n3", of: 9, wait)) == [wait.text, wait.text])
+        #expect(chosen(held("n1", wait), held("n2", wait, wait), held("n3", of: 9, wait)) == [[wait, wait].paragraph, wait.text])
         #expect(chosen(held("n1", of: 5, first), held("n2", of: 5, wait), held("n3", wait, first, second)) == [both])
     }
 

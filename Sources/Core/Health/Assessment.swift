@@ -158,8 +158,8 @@ private struct Offer {
     var cluster: ClusterID { diagnosis.cluster }
     var codes: [String] { diagnosis.steps.flatMap(\.codes) }
     var rebuildCodes: Set<String> { Set(diagnosis.steps.filter { $0.kind == .rebuild }.flatMap(\.codes)) }
-    /// An offer can cover only those of its own rank or lower.
-    var rank: (Int, Int) { (Set(codes).count, has(.promote) ? 1 : 0) }
+    /// An offer can cover only those of its own rank or lower. Among equal codes, only one member may know of a step, such as its clock.
+    var rank: (Int, Int, Int) { (Set(codes).count, has(.promote) ? 1 : 0, diagnosis.steps.count) }
 
     var remedy: Assessment.Remedy {
         .init(cluster: cluster, codes: codes, text: diagnosis.steps.paragraph, paragraph: diagnosis.remedy ?? "")

@@ -75,6 +75,11 @@ extension Start {
     public func endpoint(of member: Configuration.Member) -> String { phase.check?.evidence.endpoint(of: member) ?? member.endpoint }
     /// Names the other clusters that answer at the members' addresses, or count this member as theirs.
     public var rivals: String? { phase.check?.rivalry }
+    /// The members at whose addresses an unrelated cluster answers under other names.
+    public var displaced: [String] {
+        guard let evidence = phase.check?.evidence else { return [] }
+        return evidence.strangers.filter { $0.isExpected && evidence.isBystander($0) }.map(\.name)
+    }
     /// Why an automatic restore would wait if all disks were lost now. Only a leader knows.
     public var restoreObstacle: String? { phase.check?.evidence.archive.restoreObstacle }
 }

@@ -26,7 +26,7 @@ def test_a_stranger_at_a_lost_address_is_a_silent_voter(cluster):
     write(cluster, "staging", [stranger])
     offered_step(cluster, "rebuild", [survivor], at=[survivor])
     health = printed(cluster, [survivor], "health")
-    assert health.startswith("down") and "follow-" not in health + readyz(survivor), health
+    assert health.startswith("down") and "not serving" not in health and "follow-" not in health + readyz(survivor), health
     assert rebuild(cluster, at=[survivor]) is survivor
     assert [keys(cluster, survivor), keys(cluster, stranger)] == [["production"], ["staging"]]
     cluster.cli("health", at=[stranger])
