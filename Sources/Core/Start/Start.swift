@@ -112,8 +112,8 @@ public struct Start: Sendable {
         case .repairing(let isStuck):
             phase.check.update { if $0.repair == .running || $0.repair == .stuck { $0.repair = isStuck ? .stuck : .running } }
         case .repaired(let failure?):
-            if case .lost = failure, let best = phase.check.flatMap({ recovery(by: $0).rebuilds.first }) {
-                show(Obstacle(.repairing, "no repair is possible"), [.rebuild(best)])
+            if case .lost = failure, let recovery = phase.check.map({ self.recovery(by: $0) }), let best = recovery.rebuilds.first {
+                show(Obstacle(.repairing, "no repair is possible"), recovery.clockCorrection + [.rebuild(best)])
             }
             verdict = .fail(failure)
         case .repaired:

@@ -49,11 +49,14 @@ struct Recovery {
     private var waysOut: [Remedy] {
         if let reader = archiveReader { return [.wait(.archiveReader(reader.name))] }
         guard let best = rebuilds.first else { return [.restore(archived: nil)] }
-        var before: [Remedy] = []
-        if let successor = archivedSuccessors.last { before.append(.restore(archived: successor.cluster)) }
+        let restoring = archivedSuccessors.last.map { [Remedy.restore(archived: $0.cluster)] } ?? []
+        return restoring + clockCorrection + (hasRebuildFailed ? rebuilds : [best]).map(Remedy.rebuild)
+    }
+
+    /// Comes before a rebuild, whose fork the clock dates.
+    var clockCorrection: [Remedy] {
         let dataMs = evidence.latestDataMs
-        if dataMs > evidence.wallMs + Self.clockToleranceMs { before.append(.correctClock(of: own.name, dataMs: dataMs)) }
-        return before + (hasRebuildFailed ? rebuilds : [best]).map(Remedy.rebuild)
+        return dataMs > evidence.wallMs + Self.clockToleranceMs ? [.correctClock(of: own.name, dataMs: dataMs)] : []
     }
 
     /// A fellow that knows more of the archive than this member. One of 0.5.0 claims to read it even if it cannot.

@@ -55,8 +55,7 @@ extension Installation {
     }
 
     private func checkAdvice(_ remedies: [Remedy], of pod: Machine) {
-        // A member that has exited has logged only the code.
-        var hidesSlowClock = pod.isUp && pod.clock.wallError < 0
+        var hidesSlowClock = pod.clock.wallError < 0
         var hasOfferedRebuild = false
         for remedy in remedies {
             switch remedy {
