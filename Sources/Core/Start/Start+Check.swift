@@ -18,10 +18,12 @@ extension Start {
         let log = own.form == .intact ? log : nil
         own.copy.writtenMs = directory.segmentTimes.filter { log == nil || $0.number == log?.lastSegment }.map(\.modifiedMs).max() ?? 0
         own.copy.committed = max(own.copy.committed, directory.committed)
+        // A repair may leave a last segment whose time is not known.
+        let dataMs = max(directory.segmentTimes.map(\.modifiedMs).max() ?? 0, log?.lastWrite?.timeMs ?? 0)
         let outset = Evidence.Outset(
             at: now, wallMs: wallMs, process: dice.next(), owner: place.advertisement.owner, hasChosenCluster: history.hasChosenCluster,
             storedWrite: log.map { $0.lastWrite?.index ?? $0.unreadThrough } ?? own.heldThrough,
-            dataMs: max(own.copy.writtenMs, log?.lastWrite?.timeMs ?? 0), joinedAt: directory.destination?.endpoint)
+            dataMs: dataMs, joinedAt: directory.destination?.endpoint)
         var check = ClusterCheck(Evidence(own, record(of: own.cluster), log, outset, settings))
         if own.form == .etcd {
             check.conversion = phase.conversion
