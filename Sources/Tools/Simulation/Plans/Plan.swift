@@ -58,6 +58,8 @@ public struct Plan: Sendable {
     var misdatesPods = false
     /// Each mishandled episode starts a clone, which may fork the archive.
     var clonesRelease = false
+    /// In each disaster one member lags, and the other survivors are damaged. There is no archive.
+    var damagesSurvivor = false
     /// Whether the members write an archive, which is restored from during the run.
     var hasArchive = false
     /// Whether a full disk also refuses to overwrite.

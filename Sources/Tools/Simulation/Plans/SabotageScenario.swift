@@ -99,6 +99,7 @@ extension Plan {
         }
         misdatesPods = sabotage == .futureTimeTrusted
         clonesRelease = sabotage == .anyChoiceAccepted
+        damagesSurvivor = sabotage == .damagedCopyIgnored
         if sabotage == .equalPriorityLeads { allowForPriorities() }
         if sabotage == .ownSilence { mixTimeouts() }
         if let conditions = sabotage.conditions { addTrial(conditions) }

@@ -28,7 +28,7 @@ extension Installation {
             release.slots.append(standby)
         }
         release.count = release.slots.count
-        release.hasArchive = oneIn(2)
+        release.hasArchive = oneIn(2) && !plan.damagesSurvivor
         release.sharesSettings = isAutomatic || oneIn(2)
         release.episodesLeft = 3
         note(nil, "an operator installs \(release.count) members in mode \(mode), \(release.hasArchive ? "with" : "without") an archive")
@@ -59,7 +59,7 @@ extension Installation {
         release.hasWriters = true
         release.isOrderly = oneIn(2)
         callsHang = oneIn(3)
-        let laggards = release.pods.filter { _ in oneIn(3) }
+        let laggards = plan.damagesSurvivor ? [release.pods[0]] : release.pods.filter { _ in oneIn(3) }
         return (release.hasArchive && oneIn(3) ? drill() : []) + [
             pause(5 + dice.next(below: 20)),
             .once("stop \(laggards.map(\.name))") { [unowned self] in
@@ -81,7 +81,7 @@ extension Installation {
         let leavesOnlyLearners = members.contains { !$0.isVoter } && oneIn(2)
         lost += voters.filter { _ in leavesOnlyLearners || oneIn(4) }
         // One of the lost is only damaged. It may be repaired, and the others may return in time, so then none of them loses its disk.
-        let isDoubtful = oneIn(3) || lost.count == release.pods.count
+        let isDoubtful = oneIn(3) || plan.damagesSurvivor || lost.count == release.pods.count
         let damaged = isDoubtful ? lost.popLast() : nil
         let survivors = release.pods.filter { pod in !lost.contains { $0 === pod } }
         note(nil, "a disaster takes \(lost.map(\.name))")
@@ -93,7 +93,7 @@ extension Installation {
             disable(pod)
             if !isDoubtful, oneIn(2) { pod.volume = Volume() }
         }
-        for pod in survivors where pod === damaged || isDoubtful && oneIn(5) { damageLog(of: pod) }
+        for pod in survivors where plan.damagesSurvivor ? pod.isUp : pod === damaged || isDoubtful && oneIn(5) { damageLog(of: pod) }
         for pod in survivors where !isDoubtful && !lost.isEmpty && oneIn(8) { destroyState(of: pod) }
         let absent = lost.filter { !isAutomatic || $0.volume.cluster != nil }
         disasters.early = isDoubtful && oneIn(4) ? lost : []
