@@ -25,11 +25,16 @@ extension Fleet {
             later(pause == .zero ? transit : pause, on: member, incarnation: incarnation) { then(result) }
         }
         later(.microseconds(200 + networkDice.next(below: 2_000)), on: member) { [self] in
-            guard let other = listener(at: endpoint, from: member) else {
+            guard let other = host(at: endpoint, from: member) else {
                 return reply(.failure(Self.unanswered), after: callsHang ? .seconds(2) : .zero)
             }
             // Nothing says so: only the silence tells.
             guard !other.isPaused, !isCut(member, other) else { return reply(.failure(Self.unanswered), after: .milliseconds(500)) }
+            guard other.authority == member.authority else {
+                var failure = CallFailure("unknown certificate authority", isUndone: true)
+                failure.isOfTLS = true
+                return reply(.failure(failure), after: .zero)
+            }
             let distance =
                 wires[wire(from: member.number, to: other.number)].latency + wires[wire(from: other.number, to: member.number)].latency
             serve(other) { reply($0, after: Interval(nanoseconds: distance)) }

@@ -19,6 +19,11 @@ extension Fleet {
 
     /// Who would answer there, if no link were cut. Of two machines with one address, the later has taken the other's place.
     func listener(at endpoint: String, from caller: Machine) -> Machine? {
+        host(at: endpoint, from: caller).flatMap { $0.authority == caller.authority ? $0 : nil }
+    }
+
+    /// The same before the TLS handshake.
+    func host(at endpoint: String, from caller: Machine) -> Machine? {
         if let path = ReturnPath(address: endpoint) { return callers(of: caller).first { $0.process?.node.identity.member == path.peer } }
         if let host = staleHost(of: endpoint) { return host.isUp ? host : nil }
         let other = members.last { other in
