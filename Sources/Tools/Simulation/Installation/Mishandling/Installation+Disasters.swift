@@ -115,12 +115,15 @@ extension Installation {
         }
         let plan = Step.once("see who returns") { [unowned self] in
             endComplications()
+            if isAutomatic { disasters.invitation = nil }
             let isInvited = disasters.hasRebuilt && (!isAutomatic || complications.needsFollowCode)
             if isInvited, let new = leaders.first?.volume.cluster, let old = disasters.replaced.last {
                 disasters.invitation = "\(FollowCode(new, replacing: old))"
             }
             let mayMiss = disasters.hasRebuilt && release.episodesLeft > 0 && stragglers.isEmpty && !complications.needsFollowCode
             let returning = lost.filter { $0.isEnabled || !mayMiss || !oneIn(4) || disasters.isReturnDue }.map(\.number)
+            // Only the log tells of those that have exited, if the flags of the rebuilt member name nobody.
+            if disasters.hasRebuilt, leaders.first?.flags.others.isEmpty == true { release.pods.filter { !$0.isEnabled }.forEach(welcome) }
             // The survivors may be on their own for a long time.
             if disasters.hasRebuilt, !disasters.isDisturbed, oneIn(2) { installer.steps.append(completion()) }
             installer.steps += bringBack(returning) + (stragglers.isEmpty ? [] : bringBack(stragglers))
