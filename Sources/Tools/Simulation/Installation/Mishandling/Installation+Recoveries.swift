@@ -138,6 +138,10 @@ extension Installation {
     func checkRecovery() {
         if release.codes.count > 2, !disasters.isDisturbed { report("codes", "one disaster has taken the codes \(release.codes)") }
         for pod in release.pods {
+            let ancestors = pod.hello(to: 0)?.features.record?.lineage.ancestors
+            if pedigree[pod]?.parent != nil, ancestors?.isEmpty == true {
+                report("ancestry", pod, "does not know that its cluster was recovered")
+            }
             let found = Set(keys(on: pod))
             let missing = disasters.owed.count { !found.contains($0) }
             if missing > 0 { return report("best-copy", pod, "lacks \(missing) acknowledged writes that a copy within reach had") }

@@ -112,8 +112,13 @@ extension Installation {
             scale(to: release.slots.count)
         case .rebuild(let rebuild):
             if rebuild.archiveDoubt != nil, mountArchive() { return true }
-            // The member has yet to notice that an outage is over.
-            if rebuild.archiveDoubt != nil, holdsMore(release.archive, than: rebuild, of: pod) { return false }
+            // The member has yet to notice that an outage is over. One that has exited must be started for that.
+            if rebuild.archiveDoubt != nil, holdsMore(release.archive, than: rebuild, of: pod) {
+                guard !pod.isEnabled else { return false }
+                installer.lastRemedies[pod.number] = nil
+                enable(pod)
+                return true
+            }
             guard let member = named([rebuild.member]).first else { return false }
             if kind == .recovered { prepare(rebuild, of: member) }
             choose(rebuild.code, for: [member])
