@@ -111,6 +111,18 @@ struct RecoveryEvidenceTests {
         #expect(try scene.outcome() == "force" && scene.begun?.lineage.forkMs(from: 1) == dataMs + 1_000)
     }
 
+    @Test("The record dates a rebuild if the slow clock has touched the log's file", arguments: modes)
+    func slowClockAfterRestart(mode: BootstrapMode) throws {
+        var record = StartRecord(cluster: 1)
+        record.activeMs = StartScene.wallMs + 3_600_000
+        var scene = try scene(mode) {
+            $0.facts.record = record
+            $0.facts.segmentTimes = [(1, StartScene.wallMs)]
+        }
+        scene.settings.choice.code = scene.codes.first
+        #expect(try scene.outcome() == "rebuild" && scene.begun?.lineage.forkMs(from: 1) ?? 0 > record.activeMs + 20_000)
+    }
+
     @Test("A code that is not on offer is named, and delays no start", arguments: modes)
     func mistypedCode(mode: BootstrapMode) throws {
         var scene = try scene(mode)

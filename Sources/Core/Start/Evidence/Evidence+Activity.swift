@@ -36,10 +36,11 @@ extension Evidence {
     /// It has had no leader for longer than an election takes.
     var isLeaderless: Bool { now >= activity.lastLedAt + limits.leaderless }
 
-    /// The latest time that a copy of the cluster's data shows: this member's, a fellow's, or the archive's.
+    /// The latest time that a copy of the cluster's data shows: this member's, a fellow's, or the archive's. The record counts
+    /// too, because a run with the wrong clock may have touched the log's file.
     var latestDataMs: UInt64 {
         guard limits.sabotage != .forkDatedByClock else { return 0 }
-        return max(outset.dataMs, reachableCopies.map(\.state.writtenMs).max() ?? 0, archive.copy?.writtenMs ?? 0)
+        return max(outset.dataMs, record.activeMs, reachableCopies.map(\.state.writtenMs).max() ?? 0, archive.copy?.writtenMs ?? 0)
     }
 
     mutating func noteActivity(atMs timeMs: UInt64, orUpTo forkMs: UInt64 = 0) {
