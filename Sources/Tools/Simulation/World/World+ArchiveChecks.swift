@@ -95,7 +95,10 @@ extension World {
             }
             if let problem = try shared.archive.verify(catalog, progress: { _ in }).problems.first { report("archive", "\(problem)") }
             // The clocks have been right throughout the calm. Only a small error leaves its times ambiguous.
-            if shared.hasWrongClocks, shared.plausibleErrorMs == 0 { _ = try restore(.time(archiveMs - 1_000), shared) }
+            guard shared.hasWrongClocks, shared.plausibleErrorMs == 0 else { return }
+            // A very small log may be cut before its upload even in the calm, and no time in that gap can be restored.
+            let afterGapMs = catalog.spans.last.map(\.first.wallMs).flatMap { $0 <= archiveMs ? $0 : nil } ?? 0
+            _ = try restore(.time(max(archiveMs - 1_000, afterGapMs)), shared)
         } catch {
             report("archive", "it cannot be verified: \(error)")
         }
