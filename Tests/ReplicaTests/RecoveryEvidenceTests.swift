@@ -55,6 +55,16 @@ struct RecoveryEvidenceTests {
         #expect(scene.rebuild?.toStop ?? [] == (parent != 1 && scene.diagnosis.cause == .held ? ["n2"] : []))
     }
 
+    @Test("The archive shows that a cluster is a descendant, although its member has lost the record")
+    func descendantWithoutRecord() throws {
+        let scene = try scene(.auto) {
+            $0.settings.archive = "url"
+            $0.archived = Relatives(descendants: [(2, StartScene.rival().lineage, nil)])
+            $0.add([2], in: 2, of: [2])
+        }
+        #expect(scene.kinds == [.follow] && scene.diagnosis.cause == .held)
+    }
+
     @Test("Failed handshakes block a rebuild only while they alone could be a quorum", arguments: modes)
     func handshakes(mode: BootstrapMode) throws {
         #expect(try scene(mode) { $0.refusing = [2, 3] }.remedies == [.wait(.certificates(["n2", "n3"]))])

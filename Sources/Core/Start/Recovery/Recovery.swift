@@ -115,19 +115,20 @@ struct Recovery {
     /// Beside a rival that serves too, the operator chooses.
     private var invitations: [Remedy] {
         let lineage = evidence.record.lineage
-        let rivals = evidence.rivals.filter { !evidence.isBystander($0) }
+        let relatives = evidence.rivals.filter(evidence.isRelative)
+        let rivals = relatives.isEmpty ? evidence.rivals.filter { !evidence.isBystander($0) } : relatives
         guard let rival = rivals.first(where: \.isLed) ?? rivals.first else {
             guard evidence.awaitsFollowers, let parent = lineage.ancestors.first?.cluster else { return [] }
             return [.follow(Remedy.Follow(evidence.hello(to: 0), replacing: parent, by: [], settings))]
         }
         let members = rivals.filter { $0.cluster == rival.cluster }.map(\.hello)
         // Its members may have the last copy of their data, and know best what else can be done.
-        guard rival.isLed || evidence.isRelative(rival) else { return [.wait(.unrelated(rival.cluster, members.map(\.name)))] }
+        guard rival.isLed || !relatives.isEmpty else { return [.wait(.unrelated(rival.cluster, members.map(\.name)))] }
         let isLeftBehind = !rival.isLed && lineage.forkMs(from: rival.cluster).map { $0 > rival.record?.activeMs ?? 0 } == true
         let replaced = isLeftBehind ? lineage.ancestors[0].cluster : rival.cluster
         var invitation = Remedy.Follow(evidence.hello(to: 0), replacing: replaced, by: members, settings)
         invitation.losesWrites = !isLeftBehind
-        invitation.isRelative = evidence.isRelative(rival)
+        invitation.isRelative = !relatives.isEmpty
         return [.follow(invitation)] + (rival.isLed ? [.follow(evidence.joining(rival))] : [])
     }
 

@@ -64,7 +64,9 @@ extension Evidence {
     func isRelative(_ stranger: PeerAnswer) -> Bool {
         let ownLine = [cluster] + record.lineage.ancestors.map(\.cluster)
         let otherLine = [stranger.cluster] + (stranger.record?.lineage.ancestors.map(\.cluster) ?? [])
-        return stranger.hello.isReceiverRemoved || ownLine.contains(where: otherLine.contains)
+        if stranger.hello.isReceiverRemoved || ownLine.contains(where: otherLine.contains) { return true }
+        // The stranger may have lost its record.
+        return archive.relatives?.descendants.contains { $0.cluster == stranger.cluster } ?? false
     }
 
     /// A member of an unrelated cluster that has another name for its own address, or for this member's. It shows only that an address

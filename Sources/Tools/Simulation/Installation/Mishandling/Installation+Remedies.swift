@@ -165,7 +165,7 @@ extension Installation {
             return empty(release.pods.filter { $0.start?.isHeld != true })
         }
         for name in follow.namesakes { submit(.changeMembers(.remove(name: name, isForced: false)), to: leader) }
-        let isForAll = follow.members.isEmpty || kind == .recovered && oneIn(2)
+        let isForAll = follow.members.isEmpty || kind == .recovered && follow.isRelative && oneIn(2)
         let pods = isForAll ? others : named(follow.members)
         guard pods.contains(where: { $0.flagsAtStart.choice != "\(follow.code)" || !$0.isEnabled }) else {
             return !follow.namesakes.isEmpty

@@ -47,6 +47,8 @@ extension Installation {
     func tendRelease() {
         if !isStormy || oneIn(20) { release.store.callsUntilOutage = isStormy && !release.isArchiveAway ? 0 : nil }
         for machine in members {
+            // Only in a simulation does a leader that contradicts committed entries freeze a member. After a rollback that is no fault.
+            if pedigree[machine]?.isRolledBack == true, machine.process?.node.replica.glance().brokenLaw != nil { cutPower(of: machine) }
             advanceArchiver(of: machine)
             if machine.isLeader, machine.flags.isAutomatic || kind == .recovered, release.hasWriters, oneIn(5) {
                 write(to: machine, isUser: oneIn(5))
