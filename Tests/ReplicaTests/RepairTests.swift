@@ -76,6 +76,15 @@ import VirtualDisk
         if !othersHaveIt { #expect(done.result == .failure(.lost(Loss(entries: [1...1], behind: nil, snapshots: [], isAlone: false)))) }
     }
 
+    @Test("A last entry that a quorum had written is reported as lost, although no commit hint covers it", arguments: [true, false])
+    func lastEntryOfQuorum(isOfQuorum: Bool) throws {
+        let own = try disk(1, [1, 1], committed: 1, damaged: [2])
+        let second = isOfQuorum ? try disk(2, [1, 1], committed: 1, damaged: [2]) : try disk(2, [1], committed: 1)
+        let done = try repair(own, second, disk(3, [1], committed: 1))
+        #expect(terms(on: own) == (isOfQuorum ? nil : [1]))
+        if isOfQuorum { #expect(done.result == .failure(.lost(Loss(entries: [2...2], behind: nil, snapshots: [], isAlone: false)))) }
+    }
+
     @Test("A repaired log that is longer than a segment can be repaired again")
     func longSegment() throws {
         let disks = try [1, 2, 3].map { try disk($0, [1], committed: 1) }
@@ -131,10 +140,10 @@ import VirtualDisk
         #expect(terms(on: own) == [1, 2, 4])
     }
 
-    @Test("An entry that nobody holds is dropped above every commit hint, and stops the member at or below one", arguments: [2, 3])
+    @Test("An entry that only this member had is dropped above every commit hint, and stops the member at or below one", arguments: [2, 3])
     func nobodyHoldsIt(hint: UInt64) throws {
-        let own = try disk(1, [1, 1, 1, 1], committed: 2, damaged: [3])
-        let done = try repair(own, disk(2, [1, 1, 1], committed: Index(hint), damaged: [3]), disk(3, [1], committed: 1))
+        let own = try disk(1, [1, 1, 1, 1], committed: Index(hint), damaged: [3])
+        let done = try repair(own, disk(2, [1, 1], committed: 2), disk(3, [1], committed: 1))
         #expect(terms(on: own) == (hint == 2 ? [1, 1] : nil))
         if hint == 3 { #expect(done.result == .failure(.lost(Loss(entries: [3...3], behind: nil, snapshots: [], isAlone: false)))) }
     }

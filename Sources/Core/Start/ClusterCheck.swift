@@ -33,9 +33,8 @@ struct ClusterCheck: Sendable {
     /// The calls and the listing that are due.
     mutating func ask() -> [StartOrder] {
         evidence.roster.expect(rules.places(for: evidence))
-        let calls = evidence.roster.calls(now: evidence.now) { [rules, evidence] in
-            $0.role != .expected || rules.asks($0.name, given: evidence)
-        }
+        let unwanted = evidence.roster.contacts.filter { $0.role == .expected && !rules.asks($0.name, given: evidence) }.map(\.name)
+        let calls = evidence.roster.calls(now: evidence.now) { $0.role != .expected || !unwanted.contains($0.name) }
         var orders = calls.map { call in
             var greeting = evidence.hello(to: 0)
             greeting.features.takesBusyAnswer = true

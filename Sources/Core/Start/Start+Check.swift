@@ -43,12 +43,12 @@ extension Start {
     mutating func judge(_ previous: ClusterCheck) {
         var check = previous
         orders += check.ask()
-        phase = .checking(check)
-        if let probe = check.conversion?.probe(check.evidence.roster, now: now) {
-            agenda = [probe]
+        let probe = check.conversion?.probe(check.evidence.roster, now: now)
+        if probe != nil || check.evidence.isAskedToRebuild && !history.hasCancelledRebuild {
+            phase = .checking(check)
+            if let probe { agenda = [probe] } else { weighRebuild(check) }
             return
         }
-        guard !isAskedToRebuild else { return weighRebuild(check) }
         let own = check.evidence.own
         // A restored copy is what the operator asked for, so it never gives way.
         let outcome = check.conversion?.restore != nil ? .run : check.decide()
@@ -74,7 +74,8 @@ extension Start {
 
     func recovery(by check: ClusterCheck) -> Recovery {
         Recovery(
-            evidence: check.evidence, hasAskedEnough: check.rules.hasAskedEnough(check.evidence), isRepairing: mayRepair,
+            evidence: check.evidence, hasAskedEnough: check.rules.hasAskedEnough(check.evidence),
+            isRepairing: check.repair != nil && mayRepair,
             hasRebuildFailed: history.rebuildFailure != nil)
     }
 

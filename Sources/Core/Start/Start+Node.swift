@@ -77,13 +77,8 @@ extension Start {
 
     /// Call it once before the node's first step.
     public mutating func step(_ input: StartInput, beside node: inout Node) -> [StartOrder] {
-        let summary = DataSummary(node)
-        phase.check.update {
-            $0.evidence.wallMs = input.wallMs
-            $0.evidence.follow(summary)
-        }
-        let orders = step(input)
-        phase.check?.evidence.announce(in: &node.announcements)
+        let orders = step(input, following: DataSummary(node))
+        if case .checking(let check) = phase { check.evidence.announce(in: &node.announcements) }
         return orders
     }
 

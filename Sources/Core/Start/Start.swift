@@ -62,13 +62,22 @@ public struct Start: Sendable {
     var sabotage: Sabotage? { settings.limits.sabotage }
 
     /// Call it for each event, and several times a second. Once the verdict is `run`, use `step(_:beside:)`.
-    public mutating func step(_ input: StartInput) -> [StartOrder] {
+    public mutating func step(_ input: StartInput) -> [StartOrder] { step(input, following: nil) }
+
+    /// Each access to the phase copies its state, and this also runs beside the node, so it keeps them few.
+    mutating func step(_ input: StartInput, following node: DataSummary?) -> [StartOrder] {
         now = max(now, input.now)
         wallMs = input.wallMs
-        phase.search.update { [now] in $0.now = now }
-        phase.check.update { [now] in
-            $0.evidence.now = now
-            $0.evidence.wallMs = input.wallMs
+        switch phase {
+        case .searching(var search):
+            search.now = now
+            phase = .searching(search)
+        case .checking(var check):
+            check.evidence.now = now
+            check.evidence.wallMs = wallMs
+            if let node { check.evidence.follow(node) }
+            phase = .checking(check)
+        case .preparing, .examining, .converting: break
         }
         if let event = input.event { take(event) }
         switch verdict {

@@ -30,6 +30,8 @@ struct Roster: Sendable {
         fileprivate var failures = 0
         /// `.never` while it is being asked.
         fileprivate var askAt = Instant.zero
+        /// A second call was begun beside the one under way.
+        fileprivate var isAskedTwice = false
 
         var endpoint: String { endpoints[failures % endpoints.count] }
         var hello: Hello? { if case .success(let hello) = outcome { hello } else { nil } }
@@ -75,9 +77,10 @@ struct Roster: Sendable {
         }
     }
 
-    /// Ends the pause before the next call, unless the last answer was of that cluster too.
+    /// Calls again at once, unless the last answer was of that cluster too. A call under way may hang, since the member was down.
     mutating func hurry(_ name: String, nowIn cluster: ClusterID) {
-        for place in all.indices where all[place].name == name && all[place].askAt != .never && all[place].lastHello?.cluster != cluster {
+        for place in all.indices where all[place].name == name && all[place].lastHello?.cluster != cluster && !all[place].isAskedTwice {
+            all[place].isAskedTwice = all[place].askAt == .never
             all[place].askAt = .zero
         }
     }
@@ -108,6 +111,7 @@ struct Roster: Sendable {
         all[place].busyHello = outcome.busyHello
         let outcome = all[place].busyHello?.features.busy.map { .failure($0.failure) } ?? outcome
         all[place].outcome = outcome
+        all[place].isAskedTwice = false
         guard all[place].role != .ownFormerAddress else { return nil }
         all[place].askAt = now + pause
         guard case .success(let hello) = outcome else {

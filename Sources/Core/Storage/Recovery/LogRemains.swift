@@ -42,6 +42,11 @@ public struct LogRemains {
         if stateWitness == nil || witnessed > lastFrame?.sequence ?? 0 { end = nil }
         index.sort()
         stretches = Stretch.merging(index.extents.map(\.stretch))
+        guard let lastFrame, let newestWitness, newestWitness.sequence == lastFrame.sequence else { return }
+        // A crash leaves blank sectors. Without any, the last frame was whole once, and may have been acknowledged before its witness.
+        let frame = try reader.bytes(.segment(lastFrame.segment), newestWitness.offset, lastFrame.extent)
+        guard frame.withUnsafeBytes({ blankSectors($0) }) <= lastFrame.blankSectors else { return }
+        witnessedEntry = max(witnessedEntry, LogPosition(index: lastFrame.lastIndex, term: lastFrame.lastTerm))
     }
 
     /// No frame that this log tells of has a higher sequence.

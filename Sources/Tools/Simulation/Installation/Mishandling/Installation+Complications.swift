@@ -92,8 +92,11 @@ extension Installation {
     }
 
     /// The operator has no say in the certificates of strangers, and takes their addresses back only if there is no other way.
-    func correctCertificates() -> Bool {
-        guard let member = complications.untrusted.first, complications.mayHideQuorum || !isStranger(member) else { return false }
+    func correctCertificates(for pod: Machine) -> Bool {
+        // The pod may have missed or lost a change of voters.
+        let knownQuorum = (pod.process?.node.replica.configuration ?? pod.repair?.configuration)?.quorum ?? .max
+        let isBlocked = complications.mayHideQuorum || complications.untrusted.count >= knownQuorum
+        guard let member = complications.untrusted.first, isBlocked || !isStranger(member) else { return false }
         note(nil, "the operator ends the failures of TLS")
         evictStrangers()
         release.away.removeAll { $0 == member.number }

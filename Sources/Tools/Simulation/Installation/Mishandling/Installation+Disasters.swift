@@ -60,7 +60,8 @@ extension Installation {
         release.isOrderly = oneIn(2)
         callsHang = oneIn(3)
         let laggards = plan.damagesSurvivor ? [release.pods[0]] : release.pods.filter { _ in oneIn(3) }
-        return (release.hasArchive && oneIn(3) ? drill() : []) + [
+        // After a change of key and a wrong clock, a restore may rightly ask which timeline is meant.
+        return (release.hasArchive && oneIn(3) && release.key == nil ? drill() : []) + [
             pause(5 + dice.next(below: 20)),
             .once("stop \(laggards.map(\.name))") { [unowned self] in
                 if oneIn(2) { for pod in release.pods { pod.process?.node.replica.demandSnapshot() } }

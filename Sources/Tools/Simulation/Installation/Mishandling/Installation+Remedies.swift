@@ -104,7 +104,7 @@ extension Installation {
     /// False if there is nothing that the operator can do.
     private func carryOut(_ remedy: Remedy, offeredBy pod: Machine) -> Bool {
         switch remedy {
-        case .wait(.certificates): return correctCertificates()
+        case .wait(.certificates): return correctCertificates(for: pod)
         case .wait, .start(_, areListed: true): return false
         case .start:
             guard release.count < release.slots.count else { return false }
