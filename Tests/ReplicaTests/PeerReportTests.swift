@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Health
 import Keyspace
 import Testing
 
@@ -77,7 +78,7 @@ struct PeerReportTests {
         #expect(reason.contains("not n\(follower.number)") && !reason.contains("disk"))
     }
 
-    @Test("A start advises no recovery while other members answer at the voters' addresses", arguments: BootstrapMode.allCases)
+    @Test("A start advises checking DNS before a rebuild while stale names lead to an unrelated cluster", arguments: BootstrapMode.allCases)
     func startAmongStrangers(mode: BootstrapMode) throws {
         var scene = StartScene(mode)
         scene.entries = [.command]
@@ -89,8 +90,8 @@ struct PeerReportTests {
             hello.configuration?.configuration = StartScene.members([12, 13])
         }
         #expect(try scene.outcome() == "run")
-        #expect(scene.obstacle.contains("'x2' answers at the address of n2") && scene.remedies == [.wait(.addresses)])
-        #expect(!scene.notes.contains { "\($0)".contains("aside") })
+        #expect(scene.obstacle.contains("n2 has lost its address to 'x2'") && scene.remedies.first == .wait(.addresses))
+        #expect(scene.kinds == [.wait, .start, .rebuild] && !scene.notes.contains { "\($0)".contains("aside") })
     }
 
     @Test("A successor under other names still holds a member back")

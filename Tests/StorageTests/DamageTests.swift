@@ -56,7 +56,7 @@ import VirtualDisk
                 Issue.record("\(failure)")
                 return nil
             }
-            #expect(damage.description.contains(damage.file.name) && damage.description.contains("If it is the only member"))
+            #expect(damage.description.contains(damage.file.name) && damage.description.contains("it may be the only copy"))
             return nil
         }
     }

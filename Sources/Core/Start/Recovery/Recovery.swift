@@ -33,7 +33,9 @@ struct Recovery {
             return settings.isAutomatic ? starting : []
         }
         if let pause { return [.wait(pause)] }
-        let harmless = (refusing.isEmpty ? [] : [Remedy.wait(.certificates(refusing))]) + starting
+        var harmless = starting
+        if evidence.strangers.contains(where: { $0.isExpected && evidence.isStray($0) }) { harmless.insert(.wait(.addresses), at: 0) }
+        if !refusing.isEmpty { harmless.insert(.wait(.certificates(refusing)), at: 0) }
         guard !attendance.canElect, isInformed else { return harmless }
         return harmless + waysOut + (evidence.ledRival.map { [.follow(evidence.joining($0))] } ?? [])
     }

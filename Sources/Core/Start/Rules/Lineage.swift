@@ -34,9 +34,7 @@ extension Evidence {
     private func forks(shownBy rival: PeerAnswer) -> [Fork] {
         guard let lineage = rival.record?.lineage else { return [] }
         let chosen = chosenForkMs(of: rival).map { [Fork(cluster: rival.cluster, forkMs: $0, hasWrites: true, hasTakenMember: true)] } ?? []
-        // A stale name may lead anywhere. A cluster that has taken this one's place lists the address as its own.
-        let isStray = isBystander(rival) && rival.hello.address != rival.endpoint.endpointAddress
-        let displaced = isStray ? nil : own.configuration[name: rival.name]
+        let displaced = isStray(rival) ? nil : own.configuration[name: rival.name]
         guard let forkMs = lineage.forkMs(from: cluster) ?? (displaced?.isVoter == true ? lineage.beganMs : nil) else { return chosen }
         // A backup names only its own cluster, which may be a descendant or an ancestor of this one.
         let mayDescend = lineage.forkMs(from: cluster) != nil || rival.hello.features.isRestored && !lineage.ancestors.isEmpty
@@ -75,6 +73,9 @@ extension Evidence {
         let knowsThisName = stranger.configuration[name: own.name].map(own.hello.sharesAddress) ?? false
         return !(stranger.isExpected ? stranger.hello.name == stranger.name : knowsThisName) && !isRelative(stranger)
     }
+
+    /// A stale name may lead anywhere. A cluster that has taken this one's place lists the address as its own.
+    func isStray(_ stranger: PeerAnswer) -> Bool { isBystander(stranger) && stranger.hello.address != stranger.endpoint.endpointAddress }
 
     /// The answers without those of bystanders, and of empty members with unknown names.
     var relevantAnswers: [PeerAnswer] {
