@@ -4,6 +4,7 @@ import gc
 import inspect
 import itertools
 import subprocess
+import sys
 import threading
 import tomllib
 from concurrent.futures import ThreadPoolExecutor
@@ -220,3 +221,23 @@ def test_closing_releases_locks_and_ends_watches_and_threads(db, shared):
     with pytest.raises(sw.Error, match="closed"):
         other.get("a")
     eventually(lambda: not [each for each in threading.enumerate() if each.name.startswith("swiftwater")], "the threads end")
+
+
+def test_ctrl_c_inside_a_lock_of_grpcio_leaves_the_client_usable(shared):
+    def interrupt(frame, event, _):
+        # grpcio's compiled part has no frames, so its caller appears in their place.
+        if event == "call" and frame.f_code is threading.Condition.__exit__.__code__ and frame.f_back.f_code.co_name == "_blocking":
+            raise KeyboardInterrupt
+
+    client = sw.Client(shared.endpoints[0])
+    client.get("k")
+    sys.setprofile(interrupt)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            client.get("k")
+    finally:
+        sys.setprofile(None)
+    written = []
+    threading.Thread(target=lambda: written.append(client.set("k", "v")), daemon=True).start()
+    eventually(lambda: written, "another thread can use the client")
+    client.close()

@@ -9,7 +9,9 @@ import os
 import socket
 import sys
 import threading
+import traceback
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from typing import Any, cast
 
 import grpc
@@ -25,6 +27,20 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
     except StopIteration as end:
         return cast(T, end.value)
     raise AssertionError("a coroutine of the blocking client was suspended")
+
+
+def enter_grpc(function: Callable[..., T], *arguments: object) -> T:
+    """Ctrl-C inside `Condition.__enter__` or `__exit__` leaves a lock of grpcio's held. Every other thread would then hang on the channel."""
+    try:
+        return function(*arguments)
+    except (KeyboardInterrupt, SystemExit) as interrupt:
+        for frame, _ in traceback.walk_tb(interrupt.__traceback__):
+            condition = frame.f_locals.get("self")
+            if isinstance(condition, threading.Condition) and frame.f_code.co_name in ("__enter__", "__exit__"):
+                # The lock is reentrant, so it refuses unless this thread holds it.
+                with suppress(RuntimeError):
+                    condition.release()
+        raise
 
 
 class ThreadSignal:
@@ -115,17 +131,17 @@ class Threads:
     async def call(self, method: Any, request: Any, timeout: float, metadata: Any) -> Any:
         forks.calls.append(None)
         try:
-            return method(request, timeout, metadata)
+            return enter_grpc(method, request, timeout, metadata)
         finally:
             forks.calls.pop()
 
     def open_stream(self, method: Any, request: Any, metadata: Any) -> Any:
         if (patcher := sys.modules.get("eventlet.patcher")) and patcher.is_monkey_patched("thread"):
             raise Error("grpcio's streams hang under eventlet: use gevent, threads or swiftwater.aio")
-        return method(request, None, metadata)
+        return enter_grpc(method, request, None, metadata)
 
     async def read(self, stream: Any) -> Any:
-        return next(stream, None)
+        return enter_grpc(next, stream, None)
 
     def begin(self, method: Any, request: Any, timeout: float) -> Any:
         return method.future(request, timeout)
