@@ -110,6 +110,7 @@ def test_a_majority_that_has_written_since_a_force_restarts(etcd):
     put(others[0], "majority")
     for member in others:
         assert value(restart(member).wait_until_ready()) == "majority"
+    assert_alert(others[0], "rival_cluster", "RivalCluster")
     kill(others)
     # Without --bootstrap auto, 0.3.0 saved no time.
     for member in others:

@@ -10,14 +10,15 @@ from members import Cluster
 from recovery_steps import follow, keys, rebuild, voters, write
 from switch_steps import kill
 
-OLD = Path(os.environ["SWIFTWATER_OLD_BIN_DIR"]).resolve()
+OLD = os.environ.get("SWIFTWATER_OLD_BIN_DIR")
+pytestmark = [pytest.mark.suite(seconds=60, slow=True), pytest.mark.skipif(not OLD, reason="needs the previous release: run scripts/upgrade-test")]
 
 
 @pytest.mark.parametrize("upgraded", [("n2", "n3"), ("n1", "n3")], ids=["best copy on the old version", "best copy on the new version"])
 def test_members_of_both_versions_recover_together(upgraded):
     cluster = Cluster(members=5, failover=True)
     for member in cluster.members:
-        member.binaries = OLD
+        member.binaries = Path(OLD).resolve()
     with cluster:
         for name in upgraded:
             cluster[name].stop()
