@@ -11,7 +11,8 @@ from recovery_steps import follow, keys, rebuild, voters, write
 from switch_steps import kill
 
 OLD = os.environ.get("SWIFTWATER_OLD_BIN_DIR")
-pytestmark = [pytest.mark.suite(seconds=60, slow=True), pytest.mark.skipif(not OLD, reason="needs the previous release: run scripts/upgrade-test")]
+pytestmark = [pytest.mark.suite(seconds=60, slow=True),
+              pytest.mark.skipif(not OLD, reason="needs the previous release: run scripts/upgrade-test")]
 
 
 @pytest.mark.parametrize("upgraded", [("n2", "n3"), ("n1", "n3")], ids=["best copy on the old version", "best copy on the new version"])

@@ -30,7 +30,7 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
 
 
 def enter_grpc(function: Callable[..., T], *arguments: object) -> T:
-    """Ctrl-C inside `Condition.__enter__` or `__exit__` leaves a lock of grpcio's held. Every other thread would then hang on the channel."""
+    """Ctrl-C inside `Condition.__enter__` or `__exit__` leaves a lock of grpcio's held. Other threads would then hang."""
     try:
         return function(*arguments)
     except (KeyboardInterrupt, SystemExit) as interrupt:
