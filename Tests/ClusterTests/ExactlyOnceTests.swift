@@ -53,7 +53,7 @@ extension WithIOThreads {
             }
         }
 
-        /// How many appends at least: a few here, as many as `SWIFTWATER_APPENDS` says in `scripts/exactly-once`.
+        /// How many appends at least: a few, unless `SWIFTWATER_APPENDS` asks for more.
         private static let appends = ProcessInfo.processInfo.environment["SWIFTWATER_APPENDS"].flatMap { Int($0) } ?? 3_000
         private static let (kills, losses) = (5, UInt64(20))
 

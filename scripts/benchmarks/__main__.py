@@ -55,16 +55,6 @@ FAULT_TESTS = {
 }
 
 
-def choose(command: str, words: list[str]) -> tuple[str, list[str]]:
-    """The benchmark and its arguments, given the name under which scripts/bench was run."""
-    if command in ("bench", "measure"):
-        return (words[0] if words else ""), words[1:]
-    if command == "bench-vs-etcd":
-        wants_requests = any(word.startswith(("--loads", "--kinds", "--tls", "--value-size")) or "through-etcd" in word for word in words)
-        return ("requests" if wants_requests else "kubernetes"), words
-    return command.removeprefix("bench-"), words
-
-
 def usage() -> str:
     summaries = {name: str(module.__doc__).splitlines()[0] for name, module in BENCHMARKS.items()} | FAULT_TESTS
     return "usage: scripts/bench NAME [--help]\n" + "".join(f"\n  {name:14} {summary}" for name, summary in summaries.items())
@@ -109,7 +99,7 @@ def run(name: str, words: list[str]) -> None:
 
 
 def main() -> int:
-    name, words = choose(sys.argv[1], sys.argv[2:])
+    name, *words = sys.argv[1:] or [""]
     if name in ("-h", "--help"):
         print(usage())
         return 0

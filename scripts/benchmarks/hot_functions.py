@@ -68,7 +68,7 @@ def run(rig: Rig, options: Namespace) -> object:
         names += cluster.called(workload.report()["requests"] / 40)
     # Each load adds its functions after those of the earlier ones.
     names = list(dict.fromkeys(names))
-    options.output.write_text("# Written by scripts/hot-functions. The linker skips names that no longer exist.\n"
+    options.output.write_text("# Written by scripts/bench hot-functions. The linker skips names that no longer exist.\n"
                               + "".join(f"{name}\n" for name in names))
     print(f"{options.output}: {len(names)} functions; remove swiftwaterd from the build directory to link it again")
     return names

@@ -21,8 +21,8 @@ def directory():
 
 
 def headline(rig, directory, *words, env=None):
-    command = [ROOT / "scripts/bench-vs-etcd", "--programs", rig.binaries, "--data-dir", directory, "--speeds", "full", "--rounds", "1"]
-    return rig.run(*command, "--seconds", "0.5", "--keys", "200", *words, env=env, timeout=240)
+    command = [ROOT / "scripts/bench", "kubernetes", "--programs", rig.binaries, "--data-dir", directory, "--speeds", "full"]
+    return rig.run(*command, "--rounds", "1", "--seconds", "0.5", "--keys", "200", *words, env=env, timeout=240)
 
 
 def test_the_headline_measures_both_stores_and_leaves_no_data(rig, directory):

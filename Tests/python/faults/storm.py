@@ -69,7 +69,7 @@ def run(chosen, judges_delays=True):
         cluster.keeps_directory = chosen.keep or bool(cluster.timeline.wrong)
     if wrong := cluster.timeline.wrong:
         print(f"\nstorm: {len(wrong)} things are wrong\n"
-              f"storm: again: scripts/storm --minutes {chosen.minutes:g} --members {chosen.members} --seed {chosen.seed}")
+              f"storm: again: scripts/bench storm --minutes {chosen.minutes:g} --members {chosen.members} --seed {chosen.seed}")
     return wrong
 
 

@@ -1,4 +1,4 @@
-"""Half a minute of scripts/storm, without its limits on delays."""
+"""Half a minute of scripts/bench storm, without its limits on delays."""
 
 import pytest
 import storm
