@@ -22,7 +22,6 @@ extension Startup {
             if let floor = try CopyFloor.ofCopy(in: directory.path), try Storage.trimCopy(in: directory.files, after: floor) {
                 log.warning("\(directory.path) was copied while its member ran: dropped the incomplete writes from the time of the copy")
             }
-            options.recordExemption(log: log)
             return directory
         }
     }

@@ -259,7 +259,7 @@ struct Command: ParsableCommand {
         let password = options.rootPassword.flatMap { strayWhiteSpace(in: $0, from: merged.rootPasswordFile ?? "") }
         return (
             merged, options,
-            unknown + [options.memoryWarning, options.exposureWarning, password, options.listeners.peerSecret?.warning].compactMap { $0 }
+            unknown + [options.memoryWarning, password, options.listeners.peerSecret?.warning].compactMap { $0 }
         )
     }
 

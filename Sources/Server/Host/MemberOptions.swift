@@ -112,8 +112,7 @@ public struct MemberOptions: Sendable {
         guard join == nil || initialCluster.isEmpty else {
             throw .usage("use --join for an existing cluster or --initial-cluster for a new one, not both")
         }
-        // The first release accepted wildcard addresses everywhere.
-        if PlaintextExemption(directory: dataDirectory) == nil { try validateReachability() }
+        try validateReachability()
         guard !isLearner || join != nil else { throw .usage("--learner requires --join") }
         guard auditLog != nil || !auditsData else { throw .usage("--audit-data requires --audit-log") }
         guard (0...1).contains(traceSample) else { throw .usage("--trace-sample must be between 0 and 1") }

@@ -2,7 +2,6 @@ import Base
 import Consensus
 import EventLoop
 import GRPC
-import Logging
 import MemberFiles
 import TLS
 
@@ -51,17 +50,6 @@ extension MemberOptions {
         return ([listen] + alsoListen + (http.map { [$0] } ?? [])).first { !$0.isLoopback && !allowed.contains($0) }
     }
 
-    private func risk(at address: HostPort) -> String {
-        "without TLS, anyone who can reach \(address == http ? "--http" : "--listen") \(address) can read and change all data"
-    }
-
-    /// For validated options, which have an exposed address only under a `PlaintextExemption`.
-    public var exposureWarning: String? {
-        exposedAddress.map {
-            "\(risk(at: $0)). This is allowed because the data directory predates TLS support. Set --ca, --cert and --key, or --insecure"
-        }
-    }
-
     /// The remedy is never `--insecure`: beside certificates, that would admit plaintext peers on the shared port.
     private func checkPlaintextListeners() throws(StartFailure) {
         let exposed = (listeners.clients + listeners.clientHTTP + listeners.peers).filter(\.isExposed)
@@ -75,21 +63,14 @@ extension MemberOptions {
 
     func checkExposure() throws(StartFailure) {
         try checkPlaintextListeners()
-        guard let open = exposedAddress, PlaintextExemption(directory: dataDirectory) == nil else { return }
+        guard let open = exposedAddress else { return }
         let (name, host) = (name ?? "n1", advertise?.host ?? (open.isUnspecified ? "HOST" : open.host))
         throw .usage(
             """
-            \(risk(at: open)). Create certificates:
+            without TLS, anyone who can reach \(open == http ? "--http" : "--listen") \(open) can read and change all data. Create certificates:
               swiftwater certs ca
               swiftwater certs member \(name) \(host)
             and start with --ca certs/ca.crt --cert certs/\(name).crt --key certs/\(name).key. On a trusted network, use --insecure instead
             """)
-    }
-
-    /// Must run before recovery converts the state file. The exemption ends when the member first requires TLS.
-    package func recordExemption(log: Logger) {
-        if PlaintextExemption(directory: dataDirectory)?.record(isKept: credentials == nil || isInsecure) == false {
-            log.warning("cannot update the .plaintext marker in \(dataDirectory); the next start without TLS may need --insecure")
-        }
     }
 }
