@@ -12,9 +12,8 @@ import Testing
         rig.set("a")
         rig.store.presentRevision(rig.call()) { _ in }
         rig.store.gate.catchUp.wait { _ in }
-        #expect(rig.store.requests.timed == 1)
         rig.settle()
-        #expect(rig.store.requests.counts == (reads: 1, writes: 1, answered: 2) && rig.store.requests.timed == 0)
+        #expect(rig.store.requests.counts == (reads: 1, writes: 1))
     }
 
     @Test("The dashboard's feed counts what it skips, and ends with the member", arguments: [false, true])

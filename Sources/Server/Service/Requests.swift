@@ -22,15 +22,13 @@ final class Requests {
         }
     }
 
-    /// The requests of clients that are counted and timed.
-    enum Kind { case read, write, lease }
+    /// The requests of clients that are counted.
+    enum Kind { case read, write }
 
     let throttle: Throttle
     private let engine: Engine
     private var pending = Slots<(waiter: Waiter, kind: Kind?)>()
-    /// Pending requests that count toward the clients' waiting time.
-    private(set) var timed = 0
-    private(set) var counts: (reads: UInt64, writes: UInt64, answered: UInt64) = (0, 0, 0)
+    private(set) var counts: (reads: UInt64, writes: UInt64) = (0, 0)
     private(set) var results = RequestResults()
     private(set) var pendingWrites = 0
     /// Requests that failed because the cluster was unavailable or too slow.
@@ -53,7 +51,7 @@ final class Requests {
         switch body {
         case .propose: (kind, counts.writes) = (.write, counts.writes + 1)
         case .read, .freeze: (kind, counts.reads) = (.read, counts.reads + 1)
-        case .lease: kind = .lease
+        case .lease: kind = nil
         default: (kind, call.record.isUntimed) = (nil, true)
         }
         call.record.noteSubmitted(at: call.store.loop.turnTime, isWrite: kind == .write)
@@ -99,7 +97,6 @@ final class Requests {
 
     /// The id under which the node is to answer.
     func expect(_ waiter: Waiter, kind: Kind? = nil) -> RequestID {
-        if kind != nil { timed += 1 }
         if kind == .write { pendingWrites += 1 }
         return RequestID(pending.add((waiter, kind)))
     }
@@ -133,11 +130,10 @@ final class Requests {
     }
 
     private func note(_ result: Answer.Result, of kind: Kind) {
-        (timed, counts.answered) = (timed - 1, counts.answered &+ 1)
         if kind == .write { pendingWrites -= 1 }
-        if kind != .lease { results.count(result, isWrite: kind == .write) }
+        results.count(result, isWrite: kind == .write)
         guard case .failed(let failure) = result, [.unavailable, .unknown, .deadlineExceeded].contains(failure.code) else { return }
-        if kind == .write { unserved.writes += 1 } else if kind == .read { unserved.reads += 1 }
+        if kind == .write { unserved.writes += 1 } else { unserved.reads += 1 }
     }
 
     /// After a cut network heals, a write may arrive together with its reset. It would overwrite what its client has written since.

@@ -60,9 +60,5 @@ public struct MemberReport: Sendable {
         public var unauthenticated: UInt64 = 0
         public var denied: UInt64 = 0
         public var overQuota: UInt64 = 0
-        /// Clients' requests that were answered, and how long all of them have waited together: what the one grows by divided by
-        /// what the other grows by is the mean time to an answer (Little's law).
-        public var answered: UInt64 = 0
-        public var waitedNanoseconds: UInt64 = 0
     }
 }

@@ -36,7 +36,6 @@ public final class Telemetry {
     private var applies = Durations()
     private var applied: Index
     private var routes: [String: CallDurations] = [:]
-    private var waiting = WaitingTime()
     private var damages: Int
     /// Only requests about keys count in the charts. The page's own polling would otherwise fill them.
     private lazy var keyMethods = server.clientStatistics.keys
@@ -76,7 +75,6 @@ public final class Telemetry {
 
     /// The effects of the turn that began at `start` are obeyed.
     func note(_ effects: borrowing NodeEffects, since start: Instant) {
-        waiting.turn(store.requests.timed, start)
         slow.noteDisk(syncingSince: disk.syncingSince, at: start)
         if tap.isWatched { effects.group.send.forEach(tap.sent) }
         for note in effects.notes {
@@ -179,7 +177,7 @@ public final class Telemetry {
     public func report() -> MemberReport {
         let now = loop.now
         var report = MemberReport(status: store.cluster.status(), counters: .init(damages: damages))
-        (report.counters.reads, report.counters.writes, report.counters.answered) = store.requests.counts
+        (report.counters.reads, report.counters.writes) = store.requests.counts
         (report.counters.unauthenticated, report.counters.denied) = store.gate.counters
         report.counters.results = store.requests.results
         report.counters.overQuota = store.requests.throttle.refusalCount
@@ -195,7 +193,6 @@ public final class Telemetry {
         (report.scrubs, report.scrubbedBytes) = (health.scrubs, health.scrubbedBytes)
         report.requestsInFlight = store.requests.count
         report.watchers = engine.node.replica.watcherCount
-        report.counters.waitedNanoseconds = waiting.total(now)
         report.snapshotBytes = engine.node.replica.snapshotBytes
         report.electionTimeout = store.options.parameters.electionTimeout
         report.heartbeatInterval = store.options.parameters.heartbeatInterval

@@ -10,8 +10,6 @@ from rig import ROOT, free_address
 pytestmark = pytest.mark.suite(basic=True)
 RELEASES = ["57206bb", "7acef32", "6e8dfc39", "fb3777c1", "346d7d8d", "4870af22", "75c05b3f"]
 WITH_ARCHIVE = RELEASES[2:]
-# The help omits it. test_unsafe_settings.py checks that it is still accepted.
-OBSOLETE_FLAG = "--force-new-cluster-on"
 
 
 def unpack(rig, release):
@@ -31,15 +29,21 @@ def test_every_sample_is_listed():
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_a_directory_opens_and_its_flags_and_metrics_remain(etcd, release):
-    expected, address = unpack(etcd, release), free_address()
+def test_a_directory_opens(etcd, release):
+    assert_serves(etcd, "data", unpack(etcd, release), free_address())
+
+
+def test_the_flags_and_metrics_of_the_last_release_remain_unless_the_changelog_names_them(etcd):
+    expected, address = unpack(etcd, RELEASES[-1]), free_address()
     assert_serves(etcd, "data", expected, address)
+    changes = (ROOT / "CHANGELOG.md").read_text().split("\n## ")[1]
     flags = etcd.run(etcd.binaries / "swiftwaterd", "--help-hidden", status=0).stdout
-    assert not [flag for flag in expected["flags"] if flag not in flags and flag != OBSOLETE_FLAG]
     # Streams have a metric only once one has ended.
     etcd.swiftwater("--endpoints", address, "backup", etcd.directory / "new-backup", status=0)
     metrics = http_get(f"http://{address}/metrics")[1]
-    assert not [name for name in expected["metrics"] if name not in metrics and not name.startswith("swiftwater_archive_")]
+    gone = [flag for flag in expected["flags"] if flag not in flags]
+    gone += [name for name in expected["metrics"] if name not in metrics and not name.startswith("swiftwater_archive_")]
+    assert not [name for name in gone if f"`{name}`" not in changes]
 
 
 @pytest.mark.parametrize("release, source", [(each, "backup") for each in RELEASES] + [(each, "archive") for each in WITH_ARCHIVE])

@@ -44,8 +44,6 @@ extension MemberReport {
             "writes": counters.writes,
             "results": counters.results.fields,
             "leader_changes": counters.leaderChanges,
-            "answered": counters.answered,
-            "waited_us": counters.waitedNanoseconds / 1_000,
             "snapshot_bytes": snapshotBytes,
             "requests_in_flight": requestsInFlight,
             "disk_full": isDiskFull,

@@ -110,10 +110,6 @@ struct Metrics {
         page.add(
             "requests_total", .counter, "Client requests received by this member.",
             each: [(["kind": "read"], report.counters.reads), (["kind": "write"], report.counters.writes)])
-        page.add("requests_answered_total", .counter, "Client requests that were answered.", report.counters.answered)
-        page.add(
-            "requests_waited_microseconds_total", .counter, "Total time that client requests waited.",
-            report.counters.waitedNanoseconds / 1_000)
         page.add(
             "request_duration_seconds", "Time from receiving a client request's headers to its response.", each: calls(openEnded: false))
         page.add("stream_duration_seconds", "Calls that wait by design, such as watches and locks.", each: calls(openEnded: true))
