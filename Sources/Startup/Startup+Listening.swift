@@ -62,6 +62,7 @@ extension Startup {
             let peer = try Wire.Codec().decodeHello(span)
             guard faults?.answersHello(of: peer.name) ?? true else { return }
             starter.step(.greeted(peer))
+            if let refusal = peer.refusal { return call.fail(Status(.failedPrecondition, refusal), trailers: .notApplied) }
             if let repair, repair.hasRoom, peer.cluster == repair.identity.cluster, let placed = peer.configuration {
                 repair.run(.learn(placed))
             }

@@ -135,13 +135,6 @@ struct ErrorReasonTests {
         #expect(httpStatus(reworded(failure)) == 413)
     }
 
-    @Test("An older member sends no reason, and is understood by its message")
-    func olderMember() throws {
-        for failure in Self.all {
-            #expect(try forwarded(Failure(failure.code, failure.message, notApplied: failure.notApplied)) == failure)
-        }
-    }
-
     @Test("A reason from a newer member leaves the code to decide")
     func newerMember() throws {
         let failure = try forwarded(.tooManyWaiting) { $0.replacing(Array("tooManyWaiting".utf8), with: Array("fromNewRelease".utf8)) }

@@ -1,8 +1,8 @@
 import Foundation
 import Testing
 
-/// The files that may read a message: those of older releases, those of etcd, and log lines in which flags are renamed.
-private let readers = ["Core/Base/ErrorReason.swift", "Tools/Client/EtcdErrors.swift", "Server/Telemetry/FlagNames.swift"]
+/// The files that may read a message: those of etcd, and log lines in which flags are renamed.
+private let readers = ["Tools/Client/EtcdErrors.swift", "Server/Telemetry/FlagNames.swift"]
 
 /// Code that searches or compares the text of an error. Comparing a whole `Failure` or `Status` compares its text too.
 /// `failures`: the names of the static failures.
@@ -26,7 +26,7 @@ private func errorTextFindings(in file: SourceFile, failures: [String]) throws -
 }
 
 extension HouseTests {
-    @Test("Only the fallback for older releases and the client of etcd read the text of an error")
+    @Test("Only the client of etcd reads the text of an error")
     func errorText() throws {
         let declaration = try NSRegularExpression(pattern: #"(?<=static let )\w+(?= = (Failure|inDoubt)\()"#)
         let failures = files.filter { !$0.isTest }.map(\.code).flatMap { code in

@@ -94,13 +94,42 @@ struct RecoveryCodeTests {
         #expect(try remedies { for number in 2...3 { addFellow(number, through: 2, to: &$0) } } == [.start(["n4", "n5"], areListed: true)])
     }
 
-    @Test("The member of an earlier release is upgraded first")
-    func earlierRelease() throws {
-        let scene = try scene(.intact, .all) {
-            addFellow(2, through: 3, to: &$0)
-            $0.answers[2]?.features.sources = nil
+    @Test("Beside an outdated member, no code is offered or obeyed, and the way forward is shown", arguments: forms, modes)
+    func outdatedMember(form: DataSummary.Form, mode: BootstrapMode) throws {
+        var scene = try scene(form, mode) { addFellow(2, through: 1, to: &$0) }
+        #expect(try scene.outcome() == "rebuild")
+        scene.answers[2]?.version = "0.4.0"
+        scene.lasting = 30
+        #expect(try scene.outcome() == "run" && scene.codes == [])
+        #expect(scene.obstacle.contains("n2 runs version 0.4.0, which is too old for a rolling upgrade: stop"), "\(scene.obstacle)")
+    }
+
+    @Test("An outdated member counts as having data even if it claims none, unless it is of an unrelated cluster", arguments: modes)
+    func outdatedStranger(mode: BootstrapMode) throws {
+        func codes(_ arrange: (inout StartScene) -> Void) throws -> [String] {
+            try scene(.intact, mode) {
+                arrange(&$0)
+                $0.answers[2]?.version = "0.1.0"
+            }.codes
         }
-        #expect(scene.obstacle.contains("upgrade n2 to this version, and restart n2"), "\(scene.obstacle)")
+        #expect(try codes { $0.empty([2]) } == [])
+        #expect(try codes { $0.add([2], in: 9, of: [8], token: "other") { $0.name = "other" } }.count == 1)
+    }
+
+    @Test("etcd's files are not converted beside an outdated member", arguments: ["0.4.0", "0.5.0"])
+    func outdatedConverter(version: String) throws {
+        var scene = StartScene(.majority)
+        scene.form = .etcd
+        scene.voters = [1, 2]
+        scene.lasting = 10
+        scene.add([2], in: 0, of: [], nil) {
+            $0.version = version
+            $0.features.conversion = ConversionClaim(
+                .holds(EtcdCopy(member: 2, end: .start, committed: 0, stage: .used, voters: [1, 2])), in: 1)
+        }
+        _ = try scene.outcome()
+        let hasWaited = scene.seconds == scene.lasting
+        #expect(hasWaited == (version == "0.4.0") && scene.obstacle.contains("too old") == hasWaited, "\(scene.obstacle)")
     }
 
     @Test("If the archive cannot be restored, the member says so, and offers a code that does without it", arguments: forms)

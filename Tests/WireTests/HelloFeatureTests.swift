@@ -51,10 +51,4 @@ struct HelloFeatureTests {
         let features = HelloFeatures(strings: ["quota=5"] + odd + ["quota=6"])
         #expect(features.strings == ["quota=5"] + odd)
     }
-
-    @Test("The words of earlier releases tell a loading or repairing member")
-    func olderWords() {
-        let messages = ["this member is starting", "this member is repairing its damaged disk: waiting", "this member is starting over"]
-        #expect(messages.map { ErrorReason(wireName: nil, message: $0) } == [.starting, .repairing, .other])
-    }
 }

@@ -9,7 +9,7 @@ extension Random {
             cluster: ClusterID(number()), group: number(), from: MemberID(number()), to: MemberID(number()),
             protocolVersions: (0..<below(4)).map { _ in UInt32(truncatingIfNeeded: number()) },
             features: HelloFeatures(strings: (0..<below(4)).map { _ in text() }),
-            entryKinds: (0..<below(4)).map { _ in Entry.Kind(rawValue: number()) }, name: text(), address: text(),
+            name: text(), address: text(),
             configuration: logged(), version: text(), founders: (0..<below(4)).map { _ in text() },
             featureLevel: FeatureLevel(rawValue: number() | 1), isReceiverRemoved: bool())
         var archive = ArchiveSettings()
@@ -27,7 +27,7 @@ extension Random {
         let fields: [String: Any] = [
             "cluster": json(hello.cluster.rawValue), "group": json(hello.group), "from": json(hello.from.rawValue),
             "to": json(hello.to.rawValue), "protocol_versions": hello.protocolVersions, "features": hello.features.strings,
-            "entry_kinds": hello.entryKinds.map { json($0.rawValue) }, "name": hello.name, "address": hello.address,
+            "name": hello.name, "address": hello.address,
             "version": hello.version, "founders": hello.founders, "feature_level": json(hello.featureLevel.rawValue),
             "removed": hello.isReceiverRemoved, "archive": archiveFields,
         ]

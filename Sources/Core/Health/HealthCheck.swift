@@ -1,8 +1,7 @@
 public import Base
 public import Consensus
 
-/// The rules for the verdict that `status`, `health` and the dashboard show. Each member applies them to what it knows, and the command
-/// line applies them on behalf of an older member.
+/// The rules for the verdict that `status`, `health` and the dashboard show. Each member applies them to what it knows.
 public struct HealthCheck: Sendable {
     private typealias Priority = ClusterHealth.Priority
     private typealias Step = Diagnosis.Step

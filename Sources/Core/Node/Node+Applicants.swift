@@ -48,7 +48,7 @@ extension Node {
     func isApplicant(_ hello: Hello) -> Bool {
         hello.features.auto != nil && (hello.cluster == 0 || hello.cluster == identity.cluster) && !advertisement.contradicts(hello)
             && hello.from != 0 && replica.configuration[hello.from] == nil && Configuration.isName(hello.name)
-            && HostPort(hello.address)?.isUnspecified == false && hello.protocolVersions.contains(Hello.protocolVersion)
+            && HostPort(hello.address)?.isUnspecified == false && hello.incompatibility == nil
             && objection(toLevelOf: hello) == nil && !hello.isStarting
     }
 

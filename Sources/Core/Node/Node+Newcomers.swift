@@ -84,14 +84,13 @@ extension Node {
     /// Why whoever answers there cannot be a member under that name.
     func objection(to hello: Hello, as name: String) -> String? {
         if hello.name != name { return "is called '\(hello.name)', not '\(name)'" }
+        if let incompatibility = hello.incompatibility { return incompatibility }
         if hello.cluster == 0 { return "belongs to no cluster yet: start it with --join \(address)" }
         if hello.cluster != identity.cluster {
             return "belongs to cluster \(hello.cluster), not to this one, \(identity.cluster): start it with an empty data directory "
                 + "and --join \(address)"
         }
-        if !hello.protocolVersions.contains(Hello.protocolVersion) { return "has no protocol version in common with this member" }
-        if let objection = objection(toLevelOf: hello) { return objection }
-        return nil
+        return objection(toLevelOf: hello)
     }
 }
 

@@ -191,10 +191,10 @@ extension Node {
 
     private func objection(to hello: Hello, from id: MemberID) -> String? {
         if hello.from != id { return "is member \(hello.from), not \(id): its disk was replaced" }
+        if let incompatibility = hello.incompatibility { return incompatibility }
         if hello.cluster == identity.cluster, hello.isStarting { return "has not finished its start" }
         if hello.cluster == 0 { return "has not completed cluster bootstrap" }
-        if hello.cluster != identity.cluster { return "belongs to cluster \(hello.cluster)" }
-        return hello.protocolVersions.contains(Hello.protocolVersion) ? nil : "has no protocol version in common with this member"
+        return hello.cluster == identity.cluster ? nil : "belongs to cluster \(hello.cluster)"
     }
 
     func objection(toLevelOf hello: Hello) -> String? {

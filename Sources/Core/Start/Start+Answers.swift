@@ -59,7 +59,7 @@ extension Start {
         return conversion.restore == nil ? "the other members, to convert etcd's data" : "the other members to be restored"
     }
 
-    /// Why calls fail. Earlier releases recognize a loading member by these exact words. `detail`: what a repair is waiting for.
+    /// Why calls fail. `detail`: what a repair is waiting for.
     public func refusal(detail: String? = nil) -> (message: String, reason: ErrorReason) {
         var state: String?
         if case .searching = phase { state = "this member has not joined a cluster yet: it is waiting for the other members" }

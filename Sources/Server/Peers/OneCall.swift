@@ -37,6 +37,9 @@ package enum OneCall {
             let isOfTLS = channel.take()?.hasFailedInTLS ?? false
             guard case .failure(var failure) = answer else { return completion(answer) }
             failure.isOfTLS = isOfTLS
+            // A member that is not ready may give no reason: it is outdated, or takes the caller for a stranger. It runs all the same.
+            let isMemberRefusal = result.status.code == .unavailable && result.trailers[Metadata.notAppliedName] == "1"
+            if isMemberRefusal, failure.cause == .other { failure.cause = .starting }
             completion(.failure(failure))
         }
     }

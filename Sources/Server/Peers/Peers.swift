@@ -171,7 +171,8 @@ final class Peers {
             // The answer says "sign in", which a member cannot do.
             if result.status.code == .unauthenticated {
                 let arguments = "\(change.isLearner ? "--learner " : "")\(change.name) \(change.address)"
-                let advice = "the cluster has users, so an administrator must run: swiftwater add-server \(arguments)"
+                let advice =
+                    "the cluster requires users or client certificates, so an administrator must run: swiftwater add-server \(arguments)"
                 response = .failure(CallFailure(advice, isUndone: true))
             }
             engine.input.heard.append(.enrolled(response.map { Enrolment.Reply($0) }))

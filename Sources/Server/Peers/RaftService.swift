@@ -65,6 +65,7 @@ final class RaftService {
                 call.meterConnection(with: peers.traffic[peer.from]?.bytes)
             }
             engine.starter.step(.greeted(peer))
+            if let refusal = peer.refusal { return call.fail(Status(.failedPrecondition, refusal), trailers: .notApplied) }
             engine.input.heard.append(.greetedBy(peer))
             call.reply(codec.encode(engine.node.hello(to: peer.from)))
         }

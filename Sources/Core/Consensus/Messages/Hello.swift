@@ -4,10 +4,8 @@ public import Base
 public struct Hello: Equatable, Sendable, PeerLocation {
     /// What this program speaks.
     public static let protocolVersion: UInt32 = 1
-    /// What this program can apply, for members that know no feature levels.
-    public static let knownEntryKinds: [Entry.Kind] = [
-        .noOperation, .command, .configuration, .openSession, .closeSession, .featureLevel, .compaction, .historyLimits,
-    ]
+    /// The releases that cannot share a cluster with this one. Only the version tells their greetings from those of 0.5.0.
+    private static let outdatedVersions = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"]
 
     public var cluster: ClusterID
     public var group: UInt64
@@ -15,8 +13,6 @@ public struct Hello: Equatable, Sendable, PeerLocation {
     public var to: MemberID
     public var protocolVersions: [UInt32]
     public var features: HelloFeatures
-    /// Kinds of entries that the member can apply, those that we do not know included.
-    public var entryKinds: [Entry.Kind]
     public var name: String
     /// HOST:PORT.
     public var address: String
@@ -24,7 +20,6 @@ public struct Hello: Equatable, Sendable, PeerLocation {
     public var clientURLs: [String] = []
     /// The newest in the member's log, with the index of its entry; nil before the members have met.
     public var configuration: PlacedConfiguration?
-    /// The software's version, for people.
     public var version: String
     /// NAME=HOST:PORT of each member that it was told to begin a cluster with; none once it belongs to one.
     public var founders: [String]
@@ -39,7 +34,7 @@ public struct Hello: Equatable, Sendable, PeerLocation {
     public init(
         cluster: ClusterID, group: UInt64 = 0, from: MemberID, to: MemberID,
         protocolVersions: [UInt32] = [Hello.protocolVersion], features: HelloFeatures = HelloFeatures(),
-        entryKinds: [Entry.Kind] = Hello.knownEntryKinds, name: String, address: String,
+        name: String, address: String,
         configuration: PlacedConfiguration?, version: String, founders: [String] = [],
         featureLevel: FeatureLevel = .newest, isReceiverRemoved: Bool = false, succession: Succession = Succession()
     ) {
@@ -49,7 +44,6 @@ public struct Hello: Equatable, Sendable, PeerLocation {
         self.to = to
         self.protocolVersions = protocolVersions
         self.features = features
-        self.entryKinds = entryKinds
         self.name = name
         self.address = address
         self.configuration = configuration
@@ -59,6 +53,21 @@ public struct Hello: Equatable, Sendable, PeerLocation {
         self.isReceiverRemoved = isReceiverRemoved
         self.succession = succession
     }
+
+    public var isOutdated: Bool { Self.outdatedVersions.contains(version) }
+
+    /// Why this program cannot work with the sender. The text follows the sender's name.
+    public var incompatibility: String? {
+        guard !isOutdated else {
+            return "runs version \(version), which is too old for a rolling upgrade: stop every member that is older than 0.5.0, and "
+                + "start it with the new version"
+        }
+        return protocolVersions.contains(Self.protocolVersion) ? nil : "has no protocol version in common with this member"
+    }
+
+    /// Why this greeting must fail. A node sends no Raft message to a peer until its greeting succeeds. A start's greeting names no
+    /// receiver, and is answered, so that its sender does not take this member for lost.
+    public var refusal: String? { to == 0 ? nil : incompatibility.map { "\(name.abridged) \($0)" } }
 
     /// The sender, as it describes itself.
     public var sender: Configuration.Member {

@@ -1,6 +1,7 @@
 public import Base
 
-/// The parts of a `Hello` that travel as strings, so that earlier releases can ignore them. `Wire` converts them.
+/// The parts of a `Hello` that travel as strings, which the conversion record stores too. `Wire` converts them. New parts are protobuf
+/// fields.
 public struct HelloFeatures: Equatable, Sendable {
     /// What a member with `--bootstrap auto` says about itself.
     public enum AutoState: String, Sendable {
@@ -48,7 +49,7 @@ public struct HelloFeatures: Equatable, Sendable {
 
     /// HOST:PORT of its HTTP gateway.
     public var httpAddress: String?
-    /// In bytes. Earlier releases read only this one.
+    /// In bytes.
     public var quota: Int?
     /// The same from `FeatureLevel.largerQuotas` on.
     public var largerQuota: Int?
@@ -60,11 +61,9 @@ public struct HelloFeatures: Equatable, Sendable {
     public var isRestored = false
     /// It cannot roll back to a release that knows only the flat directory layout.
     public var hasFinalLayout = false
-    /// Nil before 0.3.0.
     public var record: StartRecord?
     /// Its cluster has yet to find out whether another has replaced it.
     public var isWaking = false
-    /// Nil before 0.4.0.
     public var copy: CopyState?
     public var auto: AutoState?
     /// While it founds a cluster with a majority: the founder that it is pledged to, or an empty name.
@@ -73,10 +72,9 @@ public struct HelloFeatures: Equatable, Sendable {
     public var owner: String?
     /// It has data, but runs no Raft yet. The number identifies its process.
     public var startingProcess: UInt64?
-    /// Only a start's own greetings have it. Earlier releases, and nodes, rely on the refusal of a busy member.
+    /// Only a start's own greetings have it. Nodes rely on the refusal of a busy member.
     public var takesBusyAnswer = false
     public var busy: Busy?
-    /// Nil before 0.5.0, which cannot rebuild.
     public var sources: Sources?
     public var role: Role?
     /// Its cluster has users, and admits a member only on an administrator's `add-server`.

@@ -45,7 +45,7 @@ public struct SnapshotReply: Sendable, Equatable {
     }
     public var call: UInt64
     public var result: Result
-    /// How many bytes may be unanswered. One chunk always may, and older members accept no more.
+    /// How many bytes may be unanswered. One chunk always may.
     public var window: Int
 
     public init(call: UInt64, result: Result, window: Int = 0) {

@@ -39,6 +39,7 @@ extension Start {
 
     /// After `ClusterCheck` has let the member go on.
     mutating func convert(_ check: ClusterCheck) {
+        if let incompatibility = check.evidence.incompatibility { return carryOut(.wait(incompatibility)) }
         let newCluster = ClusterID(max(dice.next(), 1))
         if let step = phase.conversion?.decide(check.evidence.roster, newCluster: newCluster, now: now) { carryOut(step) }
     }

@@ -94,6 +94,9 @@ struct Evidence: Sendable {
     /// The rivals, and those that are busy and tell only their ancestry.
     var witnesses: [PeerAnswer] { rivals + roster.busyAnswers.filter { $0.cluster != cluster && hasSameOwner($0) } }
 
+    /// An unrelated cluster that has taken over an address does not count.
+    var incompatibility: String? { relevantAnswers.incompatibility }
+
     private func hasSameOwner(_ answer: PeerAnswer) -> Bool { !settings.isAutomatic || answer.hello.features.owner == owner }
 
     /// The entries that this member and the fellow have both committed, with different terms.

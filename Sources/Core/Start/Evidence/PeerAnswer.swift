@@ -27,13 +27,9 @@ struct PeerAnswer: Sendable {
     var isAwakeAndLed: Bool { isLed && !hello.features.isWaking }
     var hasRemovedReceiver: Bool { isLed && hello.isReceiverRemoved }
 
-    /// Without `--bootstrap auto`, 0.3.0 tells only whether it is awake, and earlier versions tell nothing.
-    var isLed: Bool {
-        let features = hello.features
-        return features.auto.map { $0 == .led } ?? features.copy?.hasLeader ?? (features.record != nil && !features.isWaking)
-    }
+    var isLed: Bool { hello.features.auto.map { $0 == .led } ?? hello.features.copy?.hasLeader ?? false }
 
-    /// Earlier versions tell only how far they have committed, or where etcd's log ends.
+    /// A member that asks nobody yet tells only how far it has committed, or where etcd's log ends.
     var copy: CopyState {
         if let told = hello.features.copy { return told }
         if case .holds(let files)? = hello.features.conversion?.state, cluster == 0 { return CopyState(end: files.end) }
@@ -56,6 +52,12 @@ extension Hello {
 }
 
 extension [PeerAnswer] {
+    /// Names the first of these that this member cannot work with, and the way forward. It may hold data and serve, so nobody founds,
+    /// restores, converts or rebuilds a cluster beside it.
+    var incompatibility: String? {
+        lazy.compactMap { answer in answer.hello.incompatibility.map { "\(answer.hello.name.abridged) \($0)" } }.first
+    }
+
     /// How many voters of the witness's cluster are among these, and not held.
     func voters(beside witness: PeerAnswer) -> Int {
         witness.configuration.voters.count { id in contains { $0.hello.from == id && $0.cluster == witness.cluster && !$0.isHeld } }

@@ -38,6 +38,7 @@ extension Evidence {
     /// Why a member that may run has no leader.
     var missingLeader: Obstacle? {
         guard hasPassed, isLeaderless, !own.wasRetired else { return nil }
+        if let incompatibility { return Obstacle(.noQuorum, "no leader is known: \(incompatibility)") }
         let hasLeader = fellows.contains(where: \.isLed)
         // The node says why it cannot reach a leader, except where members replace each other by themselves.
         if hasLeader, !settings.isAutomatic { return nil }

@@ -13,6 +13,7 @@ extension Recovery {
 
     /// The best first. If that is from the archive, the second does without it.
     var rebuilds: [Remedy.Rebuild] {
+        guard evidence.incompatibility == nil else { return [] }
         var members = evidence.reachableCopies
         if settings.limits.sabotage == .damagedCopyIgnored, !members.allSatisfy(\.isDamaged) { members.removeAll(where: \.isDamaged) }
         guard let best = members.best else { return [] }
@@ -38,7 +39,7 @@ extension Recovery {
         let unusable = better == nil ? nil : "\(settings.archive ?? "") cannot be restored here"
         return Remedy.Rebuild(
             member: holder.name, code: prefix + RecoveryChoice.code("", for: facts).suffix(Remedy.Rebuild.factDigits), timeline: timeline,
-            copy: timeline == nil ? holder.state : better ?? holder.state, isDamaged: holder.isDamaged, needsUpgrade: holder.sources == nil,
+            copy: timeline == nil ? holder.state : better ?? holder.state, isDamaged: holder.isDamaged,
             givenUp: archived.map(\.cluster).filter { $0 != rival } + (rival.map { [$0] } ?? []),
             archiveDoubt: timeline == nil ? evidence.archiveDoubt ?? unusable : nil, unheard: refusing,
             toStop: Set(competitors.filter { !$0.isHeld && !evidence.isRelative($0) }.map(\.name)).sorted())
@@ -55,6 +56,7 @@ extension Recovery {
 
     var rebuildOutlook: RebuildOutlook {
         if let led = evidence.fellows.first(where: \.isLed) ?? evidence.ledSuccessor { return .cancel(because: "\(led.name) has a leader") }
+        if let incompatibility = evidence.incompatibility { return .cancel(because: incompatibility) }
         let attendance = Attendance(evidence)
         if attendance.canElect { return .cancel(because: "a quorum of the cluster answers") }
         guard hasAskedEnough, evidence.roster.haveExpectedCallsEnded else { return .wait(nil) }

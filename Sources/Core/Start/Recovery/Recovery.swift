@@ -22,6 +22,7 @@ struct Recovery {
         guard !own.isLed else { return invitations + promotions }
         let hold = evidence.record.hold
         guard hold != nil && hasAskedEnough || evidence.isLeaderless else { return [] }
+        if let outdated = evidence.incompatibility { return hold == nil ? [] : [.wait(.upgrade(outdated))] }
         if let leader = evidence.ledSuccessor ?? chosenRival { return [.follow(evidence.joining(leader))] }
         if let code = evidence.replacingCode { return [.unset(code)] }
         let attendance = Attendance(evidence)

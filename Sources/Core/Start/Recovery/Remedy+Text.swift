@@ -74,8 +74,8 @@ extension Remedy {
 extension Remedy.Pause {
     fileprivate var text: String {
         switch self {
-        case .busy(let names):
-            "Wait for \(names.joined(separator: ", ")). A repair that is stuck under an earlier version needs an upgrade."
+        case .busy(let names): "Wait for \(names.joined(separator: ", "))."
+        case .upgrade(let reason): "\(reason)."
         case .certificates(let names):
             "Correct the certificates or the trusted authorities, here or on \(names.joined(separator: ", "))."
         case .addresses: "Check DNS, the members' addresses and the network."
@@ -97,12 +97,11 @@ extension Remedy.Rebuild {
 
     fileprivate func text(if condition: String, _ settings: StartSettings) -> String {
         let source = timeline != nil ? "the archive" : isDamaged ? "the readable part of \(member)'s" : "\(member)'s"
-        let upgrade = needsUpgrade ? " upgrade \(member) to this version, and" : ""
         let stopping = toStop.isEmpty ? "" : " keep the other cluster's \(toStop.listed) stopped, and"
         let caveat = doubts.map { " \($0)" }.joined()
         let losses = ["any later writes"] + givenUp.map { "the writes of cluster \($0)" }
         return """
-            \(condition)\(stopping)\(upgrade) \(settings.choice.step(setting: code, on: [member])). The best copy is \(source): \
+            \(condition)\(stopping) \(settings.choice.step(setting: code, on: [member])). The best copy is \(source): \
             it has \(copy.text).\(caveat) The rebuilt cluster lacks \(losses.joined(separator: ", and ")). History, sessions and \
             tokens end, and leases restart. No file is erased.
             """

@@ -28,6 +28,8 @@ public enum Remedy: Sendable, Equatable {
     public enum Pause: Sendable, Equatable {
         /// These members are loading or repairing their data.
         case busy([String])
+        /// This member cannot work with a peer's version, for this reason.
+        case upgrade(String)
         /// TLS fails with these members, so they may be running.
         case certificates([String])
         /// Some members cannot be called at their addresses, and may be running.
@@ -48,7 +50,6 @@ public enum Remedy: Sendable, Equatable {
         public let timeline: Timeline?
         public let copy: CopyState
         let isDamaged: Bool
-        let needsUpgrade: Bool
         /// The clusters that have continued this one, and have taken writes.
         let givenUp: [ClusterID]
         /// Why the archive is not used, although it may hold more.

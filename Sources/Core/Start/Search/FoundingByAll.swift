@@ -88,7 +88,7 @@ struct FoundingByAll: FoundingRule {
             """
     }
 
-    /// Those that the other one was told, or has begun its cluster with. A member of an older version does not tell what it was told.
+    /// Those that the other one was told, or has begun its cluster with.
     private static func founders(of hello: Hello) -> Founders? {
         guard let placed = hello.configuration else { return hello.founders.isEmpty ? nil : Founders(texts: hello.founders) }
         return placed.index == 0 ? Founders(placed.configuration) : nil

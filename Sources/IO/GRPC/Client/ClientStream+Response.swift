@@ -118,7 +118,7 @@ extension ClientStream {
         if !outgoing.isEnded || !outgoing.isEmpty { session?.resetStream(streamID, NGHTTP2_CANCEL) }
         guard let code = head.status else { return fail(notGRPC, neverSent: false) }
         var status = Status(code, head.message)
-        if !status.isOK { status.reason = ErrorReason(wireName: head.trailers["swiftwater-reason"], message: head.message) }
+        if !status.isOK { status.reason = ErrorReason(wireName: head.trailers["swiftwater-reason"]) }
         if status.isOK, completion != nil, message == nil || assembler.isPartial {
             status = Status(.internal, "the response contains no complete message")
         }

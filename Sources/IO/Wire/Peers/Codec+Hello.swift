@@ -14,7 +14,6 @@ extension Wire.Codec {
         message.pointee.to = hello.to.rawValue
         (message.pointee.n_protocol_versions, message.pointee.protocol_versions) = build(hello.protocolVersions)
         (message.pointee.n_features, message.pointee.features) = build(hello.features.strings.map { arena.copy($0) })
-        (message.pointee.n_entry_kinds, message.pointee.entry_kinds) = build(hello.entryKinds.map(\.rawValue))
         message.pointee.name = arena.copy(hello.name)
         message.pointee.address = arena.copy(hello.address)
         message.pointee.configuration = hello.configuration.map { build($0) }
@@ -59,7 +58,6 @@ extension Wire.Codec {
                 to: MemberID(message.to),
                 protocolVersions: (0..<message.n_protocol_versions).map { message.protocol_versions[$0] },
                 features: HelloFeatures(strings: features),
-                entryKinds: (0..<message.n_entry_kinds).map { Entry.Kind(rawValue: message.entry_kinds[$0]) },
                 name: try message.name.text("name"), address: try message.address.text("address"),
                 configuration: try message.configuration?.pointee.logged,
                 version: try message.version.text("version"), founders: founders,

@@ -142,8 +142,7 @@ extension Swiftwater__V1__ProposalOutcome {
                 guard part.code != 0 else { throw .inconsistent("a failure has status code 0") }
                 let code = UInt8(exactly: part.code).flatMap(Failure.Code.init(rawValue:)) ?? .unknown
                 let message = try part.message.text("message", most: .max)
-                let name = part.reason.len > 0 ? String(decoding: part.reason.buffer, as: UTF8.self) : nil
-                let reason = ErrorReason(wireName: name, message: message)
+                let reason = ErrorReason(wireName: String(decoding: part.reason.buffer, as: UTF8.self))
                 result = .failure(Failure(code, message, notApplied: part.not_applied != 0, reason: reason))
             default:
                 throw .missing("result")

@@ -36,11 +36,7 @@ final class TunnelOffers {
         let (stream, security) = (channel.stream(.tunnel), server.peerSecurity)
         spares.append(stream)
         stream.onMessage = { [self] in open(stream, first: $0) }
-        stream.onEnd = { [self] status, _ in
-            // An earlier release.
-            if status.code == .unimplemented { isClosed = true }
-            spares.removeAll { $0 === stream }
-        }
+        stream.onEnd = { [self] _, _ in spares.removeAll { $0 === stream } }
         stream.send(codec.encode(Wire.TunnelMessage(header, acceptsTLS: security != nil, acceptsPlain: security?.takesPlain ?? true)))
     }
 

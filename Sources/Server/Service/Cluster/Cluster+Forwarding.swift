@@ -74,12 +74,7 @@ extension Cluster {
     }
 
     private func relay(_ result: UnaryResult, of kind: ChangeKind, to call: Call, then: Changed) {
-        // The peer listener of 0.3.0 refuses transfers.
-        let isTooOld = kind == .transfer && result.status.code == .permissionDenied
-        if result.neverSent || isTooOld { return then(response(.notLeader, to: call)) }
-        if case .set = kind, result.status.code == .unimplemented {
-            return call.fail(Failure(.failedPrecondition, "the leader runs a version without set-member: upgrade every member first"))
-        }
+        if result.neverSent { return then(response(.notLeader, to: call)) }
         guard result.isOK else {
             let notApplied = result.trailers[Metadata.notAppliedName] == "1"
             let status = call.dialect == .native ? result.status : Status(etcd: result.status, notApplied: notApplied)

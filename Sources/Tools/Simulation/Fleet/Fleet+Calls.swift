@@ -53,13 +53,12 @@ extension Fleet {
     /// The one handler of greetings, on whichever connection they come.
     func answer(_ hello: Hello, at member: Machine) -> Result<Hello, CallFailure> {
         advanceStart(of: member, .greeted(hello))
+        if let refusal = hello.refusal { return .failure(CallFailure(refusal, isUndone: true)) }
         if member.process != nil { hear(.greetedBy(hello), member) }
         if member.isRepairOrdered, hello.cluster == member.repair?.identity.cluster, let placed = hello.configuration {
             member.repair?.learn(placed)
         }
-        if let answer = member.hello(to: hello.from) ?? (member.seemsOld ? nil : member.start?.answer(to: hello)) {
-            return .success(answer)
-        }
+        if let answer = member.hello(to: hello.from) ?? member.start?.answer(to: hello) { return .success(answer) }
         return .failure(member.start.map { $0.refusal() }.map { CallFailure($0, isUndone: true, cause: $1) } ?? Self.unanswered)
     }
 

@@ -116,6 +116,7 @@ final class Installation: Fleet {
         settings.join = flags.join
         settings.isLearner = flags.isLearner
         settings.name = machine.name
+        if machine.seemsOld { settings.version = "0.4.0" }
         settings.forcesNewCluster = flags.forces
         settings.choice.code = flags.choice
         if archives(machine) {

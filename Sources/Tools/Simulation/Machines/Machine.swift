@@ -92,7 +92,7 @@ final class Machine {
     var staleHosts: [Int] = []
     /// Connections that the other side makes still work both ways.
     var oneWay: OneWay?
-    /// Its peers hear nothing of its `StartRecord`, as from an earlier version.
+    /// It greets and answers as a version that the others refuse.
     var seemsOld = false
     /// The numbers of the connections that it has made, and of those on which its peers' questions came.
     @exclusivity(unchecked) var links: [Int] = []
@@ -298,16 +298,7 @@ final class Machine {
     }
 
     /// Nil while it answers no greeting.
-    func hello(to peer: MemberID) -> Hello? {
-        guard var hello = process?.node.hello(to: peer) ?? start?.hello(to: peer) else { return nil }
-        if seemsOld {
-            hello.features.record = nil
-            hello.features.isWaking = false
-            hello.features.copy = nil
-            hello.features.sources = nil
-        }
-        return hello
-    }
+    func hello(to peer: MemberID) -> Hello? { process?.node.hello(to: peer) ?? start?.hello(to: peer) }
 
     /// Its client URLs change with every other start.
     var place: StartPlace {

@@ -133,7 +133,7 @@ class ClusterServicer(object):
 
     def SetMember(self, request, context):
         """Sets a member's priority, promotes a learner or demotes a voter (docs/operate/sites.md). A promotion ends when the member has
-        caught up and votes. Repeating a call changes nothing. FAILED_PRECONDITION if the leader runs 0.4.0 or earlier.
+        caught up and votes. Repeating a call changes nothing.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

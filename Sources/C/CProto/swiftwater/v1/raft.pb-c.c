@@ -1409,7 +1409,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__entry__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descriptors[18] =
+static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descriptors[17] =
 {
   {
     "cluster",
@@ -1481,18 +1481,6 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descr
     NULL,
     NULL,
     0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "entry_kinds",
-    8,
-    PROTOBUF_C_LABEL_REPEATED,
-    PROTOBUF_C_TYPE_UINT64,
-    offsetof(Swiftwater__V1__HelloRequest, n_entry_kinds),
-    offsetof(Swiftwater__V1__HelloRequest, entry_kinds),
-    NULL,
-    NULL,
-    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
@@ -1629,31 +1617,31 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descr
   },
 };
 static const unsigned swiftwater__v1__hello_request__field_indices_by_name[] = {
-  8,   /* field[8] = address */
-  17,   /* field[17] = archive */
-  16,   /* field[16] = client_urls */
+  7,   /* field[7] = address */
+  16,   /* field[16] = archive */
+  15,   /* field[15] = client_urls */
   0,   /* field[0] = cluster */
-  9,   /* field[9] = configuration */
-  6,   /* field[6] = entry_kinds */
-  11,   /* field[11] = feature_level */
+  8,   /* field[8] = configuration */
+  10,   /* field[10] = feature_level */
   5,   /* field[5] = features */
-  12,   /* field[12] = founders */
+  11,   /* field[11] = founders */
   2,   /* field[2] = from */
   1,   /* field[1] = group */
-  7,   /* field[7] = name */
-  15,   /* field[15] = peer_urls */
+  6,   /* field[6] = name */
+  14,   /* field[14] = peer_urls */
   4,   /* field[4] = protocol_versions */
-  13,   /* field[13] = removed */
-  14,   /* field[14] = succession */
+  12,   /* field[12] = removed */
+  13,   /* field[13] = succession */
   3,   /* field[3] = to */
-  10,   /* field[10] = version */
+  9,   /* field[9] = version */
 };
-static const ProtobufCIntRange swiftwater__v1__hello_request__number_ranges[3 + 1] =
+static const ProtobufCIntRange swiftwater__v1__hello_request__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 6, 4 },
-  { 16, 13 },
-  { 0, 18 }
+  { 9, 6 },
+  { 16, 12 },
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor =
 {
@@ -1663,14 +1651,14 @@ const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor =
   "Swiftwater__V1__HelloRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__HelloRequest),
-  18,
+  17,
   swiftwater__v1__hello_request__field_descriptors,
   swiftwater__v1__hello_request__field_indices_by_name,
-  3,  swiftwater__v1__hello_request__number_ranges,
+  4,  swiftwater__v1__hello_request__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__hello_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_descriptors[18] =
+static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_descriptors[17] =
 {
   {
     "cluster",
@@ -1742,18 +1730,6 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_desc
     NULL,
     NULL,
     0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "entry_kinds",
-    8,
-    PROTOBUF_C_LABEL_REPEATED,
-    PROTOBUF_C_TYPE_UINT64,
-    offsetof(Swiftwater__V1__HelloResponse, n_entry_kinds),
-    offsetof(Swiftwater__V1__HelloResponse, entry_kinds),
-    NULL,
-    NULL,
-    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
@@ -1890,31 +1866,31 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_desc
   },
 };
 static const unsigned swiftwater__v1__hello_response__field_indices_by_name[] = {
-  8,   /* field[8] = address */
-  17,   /* field[17] = archive */
-  16,   /* field[16] = client_urls */
+  7,   /* field[7] = address */
+  16,   /* field[16] = archive */
+  15,   /* field[15] = client_urls */
   0,   /* field[0] = cluster */
-  9,   /* field[9] = configuration */
-  6,   /* field[6] = entry_kinds */
-  11,   /* field[11] = feature_level */
+  8,   /* field[8] = configuration */
+  10,   /* field[10] = feature_level */
   5,   /* field[5] = features */
-  12,   /* field[12] = founders */
+  11,   /* field[11] = founders */
   2,   /* field[2] = from */
   1,   /* field[1] = group */
-  7,   /* field[7] = name */
-  15,   /* field[15] = peer_urls */
+  6,   /* field[6] = name */
+  14,   /* field[14] = peer_urls */
   4,   /* field[4] = protocol_versions */
-  13,   /* field[13] = removed */
-  14,   /* field[14] = succession */
+  12,   /* field[12] = removed */
+  13,   /* field[13] = succession */
   3,   /* field[3] = to */
-  10,   /* field[10] = version */
+  9,   /* field[9] = version */
 };
-static const ProtobufCIntRange swiftwater__v1__hello_response__number_ranges[3 + 1] =
+static const ProtobufCIntRange swiftwater__v1__hello_response__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 6, 4 },
-  { 16, 13 },
-  { 0, 18 }
+  { 9, 6 },
+  { 16, 12 },
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor =
 {
@@ -1924,10 +1900,10 @@ const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor =
   "Swiftwater__V1__HelloResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__HelloResponse),
-  18,
+  17,
   swiftwater__v1__hello_response__field_descriptors,
   swiftwater__v1__hello_response__field_indices_by_name,
-  3,  swiftwater__v1__hello_response__number_ranges,
+  4,  swiftwater__v1__hello_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__hello_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -206,14 +206,17 @@ extension Installation {
         return [pause(50), end, convergence()] + (oneIn(3) ? [] : mountFailure(of: release.pods))
     }
 
-    /// An earlier version neither keeps nor tells a record.
+    /// An outdated version keeps no record, and works with no other member. So the cluster need not serve until it is upgraded.
     private func switchingVersions(of pods: [Machine]) -> [Step] {
         pedigree[pods[0]]?.isUnrecorded = true
-        return [true, false].flatMap { isOld in
-            let change = Step.once("\(isOld ? "downgrade" : "upgrade") \(pods.map(\.name))") { [unowned self] in
-                restart(pods) { ($0.seemsOld, $0.volume.record) = (isOld, nil) }
+        let changes = [true, false].map { isOld in
+            Step.once("\(isOld ? "downgrade" : "upgrade") \(pods.map(\.name))") { [unowned self] in
+                restart(pods) { machine in
+                    machine.seemsOld = isOld
+                    machine.volume.record = nil
+                }
             }
-            return [change, convergence()]
         }
+        return [changes[0], pause(30), changes[1], convergence()]
     }
 }

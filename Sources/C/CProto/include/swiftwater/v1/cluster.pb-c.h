@@ -478,9 +478,6 @@ struct  Swiftwater__V1__StatusResponse
    */
   size_t n_slow_members;
   Swiftwater__V1__SlowMember **slow_members;
-  /*
-   * Absent from 0.3.0 and earlier.
-   */
   Swiftwater__V1__Health *health;
   /*
    * Members whose wall clocks differ from the others' by more than 5 seconds. Only the leader names them.
@@ -1055,7 +1052,7 @@ struct  Swiftwater__V1__RemoveServerRequest
    */
   protobuf_c_boolean force;
   /*
-   * A follower of version 0.3.0, or one that is not ready, passes the request on only if this is set.
+   * A follower that is not ready passes the request on only if this is set.
    */
   protobuf_c_boolean pass_on;
 };

@@ -147,12 +147,6 @@ struct  Swiftwater__V1__HelloRequest
    */
   size_t n_features;
   ProtobufCBinaryData *features;
-  /*
-   * Kinds of entries that the sender can apply: numbers of EntryKind, some perhaps unknown to the receiver. For members of
-   * versions without `feature_level`.
-   */
-  size_t n_entry_kinds;
-  uint64_t *entry_kinds;
   ProtobufCBinaryData name;
   /*
    * HOST:PORT at which the sender wants to be reached.
@@ -164,7 +158,7 @@ struct  Swiftwater__V1__HelloRequest
    */
   Swiftwater__V1__Configuration *configuration;
   /*
-   * The software's version: for people.
+   * The software's version. Members refuse peers that are older than 0.5.0.
    */
   ProtobufCBinaryData version;
   /*
@@ -198,7 +192,7 @@ struct  Swiftwater__V1__HelloRequest
 };
 #define SWIFTWATER__V1__HELLO_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__hello_request__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL }
+    , 0, 0, 0, 0, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL }
 
 
 /*
@@ -215,8 +209,6 @@ struct  Swiftwater__V1__HelloResponse
   uint32_t *protocol_versions;
   size_t n_features;
   ProtobufCBinaryData *features;
-  size_t n_entry_kinds;
-  uint64_t *entry_kinds;
   ProtobufCBinaryData name;
   ProtobufCBinaryData address;
   Swiftwater__V1__Configuration *configuration;
@@ -234,7 +226,7 @@ struct  Swiftwater__V1__HelloResponse
 };
 #define SWIFTWATER__V1__HELLO_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__hello_response__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL }
+    , 0, 0, 0, 0, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL }
 
 
 /*
@@ -738,7 +730,7 @@ struct  Swiftwater__V1__ProposalFailure
    */
   protobuf_c_boolean not_applied;
   /*
-   * The trailer `swiftwater-reason`. Empty if the code says all, and from older releases. Treat an unknown name as no reason.
+   * The trailer `swiftwater-reason`. Empty if the code says all. Treat an unknown name as no reason.
    */
   ProtobufCBinaryData reason;
 };
