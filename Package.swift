@@ -20,7 +20,7 @@ let settings: [SwiftSetting] = [
     .unsafeFlags(["-Xfrontend", "-disable-type-layout", "-Xfrontend", "-function-sections"], .when(configuration: .release)),
 ]
 
-/// Puts the functions that serve a request next to each other. `scripts/hot-functions` writes the list.
+/// Puts the functions that serve a request next to each other. `scripts/bench hot-functions` writes the list.
 let hotFunctionsFirst = LinkerSetting.unsafeFlags(
     [
         "-use-ld=lld", "-Xlinker", "--no-warn-symbol-ordering",
@@ -76,7 +76,6 @@ let package = Package(
     products: [
         .executable(name: "swiftwaterd", targets: ["swiftwaterd"]),
         .executable(name: "swiftwater", targets: ["swiftwater"]),
-        .library(name: "SwiftwaterClient", targets: ["Client"]),
         .library(name: "SwiftwaterNIO", targets: ["SwiftwaterClient"]),
     ],
     traits: [
@@ -180,8 +179,7 @@ let package = Package(
                 "CPage", deque, logging,
             ],
             path: "Sources/API", exclude: ["Native", "Etcd", "Dashboard/page"], swiftSettings: settings),
-        coldRoom("Tools/ClientCompat", ["Base", "Keyspace"]),
-        coldRoom("Tools/Client", ["ClientCompat", "Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),
+        coldRoom("Tools/Client", ["Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),
         room("Tools/Console", ["Base", "Keyspace", "EventLoop", "Wire", "Client"]),
         coldRoom(
             "Tools/CLI",
@@ -203,7 +201,7 @@ let package = Package(
             ]),
         coldRoom(
             "Tools", ["CLI", "Bench", "Lab", "Migrate"],
-            exclude: ["Simulation", "ClientCompat", "Client", "Console", "CLI", "Bench", "Lab", "Migrate"]),
+            exclude: ["Simulation", "Client", "Console", "CLI", "Bench", "Lab", "Migrate"]),
         .executableTarget(
             name: "swiftwaterd",
             dependencies: [
@@ -273,10 +271,6 @@ let package = Package(
                 "Keyspace", "Consensus", "Base", "Platform", "MemberFiles", logging,
             ]),
         tests("ClientTests", ["TestSupport", "Client", "FakeMember", "GRPC", "EventLoop", "Wire", "Keyspace", "Base"]),
-        // Without package access, these tests see only what another package would.
-        .testTarget(
-            name: "ClientCompatTests", dependencies: ["Client", "FakeMember"], packageAccess: false,
-            swiftSettings: [unoptimized]),
         tests(
             "ToolsTests",
             [

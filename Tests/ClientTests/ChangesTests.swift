@@ -47,12 +47,12 @@ struct ChangesTests {
         await client.close()
     }
 
-    @Test("Another cluster ID ends it before that cluster's changes, and an older member without an ID does not")
+    @Test("Another cluster ID ends it before that cluster's changes")
     func anotherStore() async throws {
         let member = try await FakeMember()
         defer { member.stop() }
         member.watches.next(
-            Self.told(1, ("a", 1)), .tell(Wire.WatchMessage(revision: 1, cluster: 7)), Self.told(2, ("b", 2)),
+            .tell(Wire.WatchMessage(revision: 2, changes: [Self.change("a", 1), Self.change("b", 2)], cluster: 7)),
             .tell(Wire.WatchMessage(revision: 3, changes: [Self.change("c", 3)], cluster: 8)))
         let client = Client.of([member])
         var changes = client.changes(of: .prefix(""), from: 1).makeAsyncIterator()

@@ -69,10 +69,10 @@ struct ClusterCallTests {
             then: [.delete(key: "k"), .transact([.strlen(key: "k")])], otherwise: [.ping])
         #expect(
             answer
-                == DetailedAnswer(results: [.deleted(previous: .data("four")), .transaction([.length(0)])], revision: 4))
+                == TransactionAnswer(results: [.deleted(previous: .data("four")), .transaction([.length(0)])], revision: 4))
         let other = try await client.transact(
             if: [Condition(.key("k"), .greater, .created(0))], then: [.delete(key: "k")], otherwise: [.ping, .strlen(key: "k")])
-        #expect(other == DetailedAnswer(succeeded: false, results: [.pong, .length(0)], revision: 4))
+        #expect(other == TransactionAnswer(succeeded: false, results: [.pong, .length(0)], revision: 4))
         await client.close()
     }
 

@@ -24,11 +24,6 @@ struct ReasonTests {
         #expect(try await error(for: Status(.resourceExhausted, "other words", reason: .rateLimited)).isRateLimit)
     }
 
-    @Test("An older server sends no reason, and is understood by its message")
-    func olderServer() async throws {
-        #expect(try await error(for: Status(.resourceExhausted, "this user asks more than its quota allows: slow down")).isRateLimit)
-    }
-
     @Test("A key that quotes another error changes nothing", arguments: ["slow down", "auth: authentication failed"])
     func quotedPhrase(key: String) async throws {
         let error = try await error(for: Status(.resourceExhausted, "the value of \"\(key)\" would be over the limit"))

@@ -15,7 +15,10 @@ struct SessionTests {
     /// Runs `body` with a client of members that share a store and know sessions.
     private func withClient(_ members: [FakeMember], writeAttempt: Interval? = nil, _ body: (Client) async throws -> Void) async throws {
         for member in members { await member.openSessions() }
-        let client = Client.of(members) { $0.writeAttempt = writeAttempt ?? $0.writeAttempt }
+        let client = Client.of(members) {
+            $0.usesSession = true
+            $0.writeAttempt = writeAttempt ?? $0.writeAttempt
+        }
         do { try await body(client) } catch {
             await client.close()
             throw error
@@ -104,7 +107,7 @@ struct SessionTests {
         let member = try await FakeMember(store: store)
         defer { member.stop() }
         await member.openSessions()
-        let client = Client.of([member])
+        let client = Client.of([member]) { $0.usesSession = true }
         try await client.set("k", .data("old"))
         member.next(.silence)
         let write = Task { try await client.set("k", .data("given up")) }

@@ -3,11 +3,12 @@ import Client
 import TestSupport
 
 extension ClientOptions {
-    /// No timeout expires during a test, and members are asked strictly in order.
+    /// No timeout expires during a test, and members are asked strictly in order. It opens no session.
     public static var patient: ClientOptions {
         var options = ClientOptions(timeout: .seconds(3600))
         (options.readAttempt, options.writeAttempt, options.statusTimeout) = (options.timeout, options.timeout, options.timeout)
         (options.connectTimeout, options.connectStagger, options.watchSilence) = (options.timeout, options.timeout, options.timeout)
+        options.usesSession = false
         return options
     }
 }
@@ -22,7 +23,7 @@ extension Client {
 
     /// A client whose calls time out after a second. It is connected and opens no session, so it sends a write at once, and only once.
     public static func hasty(_ members: [FakeMember]) async throws -> Client {
-        let client = of(members) { ($0.timeout, $0.usesSession) = (.seconds(1), false) }
+        let client = of(members) { $0.timeout = .seconds(1) }
         try await eventually("a connection") {
             try await client.ping()
             return true

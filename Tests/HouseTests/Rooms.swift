@@ -4,7 +4,7 @@ enum Rooms {
     static let order = [
         "Base", "Consensus", "Health", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Start",
         "Simulation", "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "EtcdFiles", "ArchiveStores", "Platform", "MemberFiles", "Server",
-        "Startup", "NativeAPI", "EtcdAPI", "ClientCompat", "Client", "Gateway", "Console", "CLI", "Bench", "Lab", "Migrate", "Tools",
+        "Startup", "NativeAPI", "EtcdAPI", "Client", "Gateway", "Console", "CLI", "Bench", "Lab", "Migrate", "Tools",
         "swiftwaterd", "swiftwater",
     ]
     static let pure: Set = [

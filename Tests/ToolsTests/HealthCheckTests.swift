@@ -23,7 +23,12 @@ struct HealthCheckTests {
             Configuration.Member(id: MemberID($0), name: "n\($0)", address: "h:\($0)", standing: $0 < 4 ? .voter : .learner)
         }
         change(&status)
-        var check = HealthCheck(status)
+        var check = HealthCheck(of: name, among: status.members, leader: status.leader.isEmpty ? nil : status.leader, term: status.term)
+        check.isRemoved = status.isRemoved
+        check.isStoreFull = status.isStoreFull
+        check.hasLossyLink = !status.lossyLinks.isEmpty
+        check.slowMembers = status.slowMembers.map { ($0.name, $0.slowness) }
+        check.addServerFacts(from: status)
         learn(&check)
         status.health = check.verdict
         return status
@@ -158,12 +163,5 @@ struct HealthCheckTests {
         #expect(report.verdict.level == .degraded && report.verdict.condition == (isHeld ? .heldMembers : .rival))
         #expect(report.exitCode == (isHeld ? .done : .clusterError) && report.json.text.contains(#""rival":\#(!isHeld)"#))
         #expect(report.verdict.advice.contains("see different data") == !isHeld)
-    }
-
-    @Test("The client judges for an older member")
-    func olderMembers() {
-        var old = Self.status("n1")
-        old.health = nil
-        #expect([[], ["n2"], ["n2", "n3"]].map { report(old, silent: $0).verdict.level } == [.healthy, .degraded, .down])
     }
 }

@@ -2,6 +2,7 @@ import Base
 import Client
 import Consensus
 import GRPC
+import Health
 import Keyspace
 import Testing
 import Wire
@@ -49,9 +50,9 @@ struct PrinterTests {
         let printed = ClusterPrinter(.plain).status(Self.reports)
         #expect(
             text(printed) == """
-                NAME  ADDRESS         ROLE       TERM  LEADER  LAST LOG  COMMIT  APPLIED  ROUND TRIP
-                n1    127.0.0.1:7401  leader        3  n1          1024    1023        9     0.42 ms
-                n2    [::1]:7402      candidate     3  -           1024    1023        9     12.0 ms
+                NAME  ADDRESS         ROLE       TERM  LEADER  LAST LOG  COMMIT  APPLIED  ROUND TRIP  QUOTA USE
+                n1    127.0.0.1:7401  leader        3  n1          1024    1023        9     0.42 ms  0 bytes, no quota
+                n2    [::1]:7402      candidate     3  -           1024    1023        9     12.0 ms  0 bytes, no quota
                 n3    127.0.0.1:7403  unreachable: connection refused
 
                 degraded: n3 is unreachable
@@ -69,7 +70,7 @@ struct PrinterTests {
         let first = MemberReport(
             name: "n1", endpoint: Endpoint(host: "127.0.0.1", port: 7401), answer: .success(leader), roundTrip: .zero)
         let reports = [first] + Self.reports.dropFirst()
-        #expect(text(ClusterPrinter(.plain).status(reports)).contains("12.0 ms  n1 says: it belongs to cluster 7"))
+        #expect(text(ClusterPrinter(.plain).status(reports)).contains("no quota  n1 says: it belongs to cluster 7"))
         #expect(text(ClusterPrinter(.json).status(reports)).contains(#""objections":[{"name":"n2","reason":"belongs to cluster 7"}]"#))
     }
 
@@ -80,7 +81,7 @@ struct PrinterTests {
         let first = MemberReport(
             name: "n1", endpoint: Endpoint(host: "127.0.0.1", port: 7401), answer: .success(leader), roundTrip: .zero)
         let reports = [first] + Self.reports.dropFirst()
-        let note = "12.0 ms  its disk lost entries up to 120 (since recovered): check it"
+        let note = "no quota  its disk lost entries up to 120 (since recovered): check it"
         #expect(text(ClusterPrinter(.plain).status(reports)).contains(note))
         #expect(
             text(ClusterPrinter(.json).status(reports)).contains(#""lost_entries":[{"name":"n2","through_index":120,"restored":true}]"#))
@@ -93,7 +94,7 @@ struct PrinterTests {
             json.hasPrefix(#"{"members":[{"name":"n1","address":"127.0.0.1:7401","reachable":true,"role":"leader","term":3,"leader":"n1","#)
         )
         #expect(json.contains(#""last_log_index":1024,"commit_index":1023,"applied_index":9"#))
-        #expect(json.contains(#""round_trip_ms":0.42}"#))
+        #expect(json.contains(#""round_trip_ms":0.42,"store_bytes":0,"#))
         #expect(
             json.contains(
                 #"{"name":"n3","address":"127.0.0.1:7403","reachable":false,"error":"connection refused","state":"unreachable"}],"#))

@@ -19,17 +19,12 @@ export interface RangeOptions extends ReadOptions {
 }
 
 /** Entries in key order, as of one `revision`. A watch with `after: listing` misses no later change. */
-export type Listing = Entry[] & { readonly revision: number; readonly clusterId: string | undefined };
+export type Listing = Entry[] & { readonly revision: number; readonly clusterId: string };
 
-type Page = { entries?: WireEntry[]; more?: boolean; revision: number; cluster_id?: string };
+type Page = { entries?: WireEntry[]; more?: boolean; revision: number; cluster_id: string };
 
 export function encodeRead({ at, consistency }: ReadOptions = {}): object {
   return { at_revision: at, consistency: consistency?.toUpperCase() };
-}
-
-/** Older members send no ID. */
-export function clusterOf(message: { cluster_id?: string }): string | undefined {
-  return message.cluster_id === "0" ? undefined : message.cluster_id;
 }
 
 /** Reads all pages at the first one's revision. Starts again if that revision is compacted, or the store replaced, meanwhile. */
@@ -42,11 +37,10 @@ export async function list(transport: Transport, keys: Keys, options: RangeOptio
     transport.call<Page>("/v1/kv/range", { ...request, ...position, limit: Math.min(PAGE, limit - count) }, retry());
   for (let failures = 1; ; failures++) {
     let page = await read(0);
-    const { revision } = page;
-    const clusterId = clusterOf(page);
+    const { revision, cluster_id: clusterId } = page;
     const entries: Entry[] = [];
     try {
-      while (!clusterId || (clusterOf(page) ?? clusterId) === clusterId) {
+      while (page.cluster_id === clusterId) {
         for (const entry of page.entries ?? []) entries.push(decodeEntry(entry));
         if (!page.more || entries.length >= limit) {
           return Object.defineProperties(entries, { revision: { value: revision }, clusterId: { value: clusterId } }) as Listing;

@@ -1,5 +1,5 @@
 import { Compacted, StoreReplaced } from "./errors.js";
-import { clusterOf, type Listing, list } from "./listing.js";
+import { type Listing, list } from "./listing.js";
 import { Retry } from "./retry.js";
 import type { Transport } from "./transport.js";
 import { bytes, type Data, decodeKey, decodeValue, type Entry, only, type Value, type WireEntry, type WireValue } from "./values.js";
@@ -37,7 +37,7 @@ export interface Watch extends AsyncIterableIterator<Change> {
 export type Watched = Data | { key: Data };
 
 type WireChange = Omit<WireEntry, "created"> & { created?: number; previous?: WireValue };
-type Message = { revision: number; changes?: WireChange[]; compacted_revision?: number; cluster_id?: string };
+type Message = { revision: number; changes?: WireChange[]; compacted_revision?: number; cluster_id: string };
 type Following = WatchOptions & { signal: AbortSignal; deadline?: number; onBreak?: () => Promise<void> };
 
 /** Parses server-sent events, as members write them. */
@@ -73,8 +73,8 @@ export async function* revisions(transport: Transport, keys: Watched, options: F
     // A watch can resume only between revisions, so the parts of a large one wait here.
     const pending = new Map<number, Change[]>();
     for await (const message of messages(chunks)) {
-      clusterId ??= clusterOf(message);
-      if ((clusterOf(message) ?? clusterId) !== clusterId) {
+      clusterId ??= message.cluster_id;
+      if (message.cluster_id !== clusterId) {
         throw new StoreReplaced("the store was wiped, restored or rebuilt: read the keys again, and start a new watch");
       }
       if (message.compacted_revision) {

@@ -26,25 +26,16 @@ extension Runner {
 
     func setMember(_ name: String, to setting: Wire.MemberSetting) async throws(ClientError) -> Printed {
         if let refusal = try await missingQuorum() { return refusal.printed }
-        do {
-            return ClusterPrinter(style).change(try await client.setMember(name: name, to: setting))
-        } catch {
-            guard error.isUnimplemented else { throw error }
-            return Failure("a member runs a version without set-member; nothing was changed", hint: "upgrade every member first").printed
-        }
+        return ClusterPrinter(style).change(try await client.setMember(name: name, to: setting))
     }
 
     func finalizeUpgrade() async throws(ClientError) -> Printed {
-        var isKnown = true
-        do { try await client.finalizeUpgrade() } catch {
-            guard case .rejected(let status) = error.kind, status.code == .unimplemented else { throw error }
-            isKnown = false
-        }
+        try await client.finalizeUpgrade()
         // An older member reports success if the cluster is at the highest level that it knows.
         let statuses = await client.statusOfAll().compactMap(\.status).filter { !$0.isRemoved }
         let target = statuses.reduce(1) { max($0, $1.supportedFeatureLevel) }
         let older = statuses.filter { $0.supportedFeatureLevel < target }.map { "\($0.name) runs an older version" }
-        guard isKnown, older.isEmpty || statuses.contains(where: { $0.featureLevel >= target }) else {
+        guard older.isEmpty || statuses.contains(where: { $0.featureLevel >= target }) else {
             return Failure("cannot finalize the upgrade: \(older.joined(separator: ", "))", hint: "upgrade every member first").printed
         }
         return Printed(line: style == .json ? JSONText.of([("finalized", true)]).text : "OK")

@@ -156,9 +156,7 @@ package struct Runner: Sendable {
             let isExpanded = style == .plain && name == "keys" && Wildcards.isExpansion([prefix])
             return Printed(errors: isExpanded ? Wildcards.expandedByShell + "\n" : Wildcards.note(on: prefix))
         }
-        // Members of older versions do not tell it.
-        let shown = revision > 0 ? #","revision":\#(revision)"# : ""
-        return style == .json ? Printed(line: "]\(shown)}") : Printed()
+        return style == .json ? Printed(line: #"],"revision":\#(revision)}"#) : Printed()
     }
 
     private func log(from: UInt64, limit: UInt64?, node: String?) async throws(ClientError) -> Printed {

@@ -2,7 +2,6 @@ import Base
 import Client
 import Console
 import Keyspace
-import Synchronization
 import Wire
 
 /// `du [PREFIX] [--limit N]`
@@ -22,11 +21,7 @@ struct UsageOrder: Equatable, Sendable {
 
 extension Runner {
     func usage(_ order: UsageOrder) async throws(ClientError) -> Printed {
-        let report: FolderReport
-        do { report = try await client.folders(under: order.prefix, limit: order.limit) } catch {
-            guard error.isUnimplemented else { throw error }
-            report = try await sumEntries(order)
-        }
+        let report = try await client.folders(under: order.prefix, limit: order.limit)
         // The sizes are still useful if these are denied or unavailable.
         let status = try? await client.status()
         let quotas = ((try? await client.quotas()) ?? []).filter {
@@ -34,20 +29,6 @@ extension Runner {
         }
         guard style != .json else { return Printed(line: report.json(status, quotas).text) }
         return Printed(lines: report.lines(status) + (quotas.isEmpty ? [] : [""] + quotas.lines))
-    }
-
-    private func sumEntries(_ order: UsageOrder) async throws(ClientError) -> FolderReport {
-        let state = Mutex(FolderSizes(prefix: order.prefix, limit: order.limit))
-        let bar = ProgressBar()
-        defer { bar.clear() }
-        let revision = try await client.eachEntry(Wire.RangeRequest(.prefix(order.prefix), .values, at: 0, .linearizable)) { entries in
-            state.withLock { sizes in
-                for entry in entries { sizes.add(entry) }
-                bar.show(0, of: 0, "scanned \(countedKeys(sizes.total.keys))")
-            }
-            return true
-        }
-        return state.withLock { $0.finish(at: revision) }
     }
 }
 

@@ -222,7 +222,7 @@ final class Watch: @unchecked Sendable {
         var whole: [KeyChange] = []
         for message in messages {
             if cluster == 0 { cluster = message.cluster }
-            guard message.cluster == cluster || message.cluster == 0 else {
+            guard message.cluster == cluster else {
                 failure = ClientError(replaced: cluster, by: message.cluster)
                 close()
                 break

@@ -2,6 +2,7 @@ import Base
 import Consensus
 import EventLoop
 import GRPC
+import Health
 import Wire
 
 /// What one member says of itself, or why it says nothing.

@@ -39,7 +39,7 @@ extension Client {
     /// One operation, but not `keys`, at one member, in one attempt and in no session: how it ended there is the answer.
     package func perform(
         _ operation: Operation, _ consistency: Wire.Consistency = .linearizable, at member: Endpoint
-    ) async throws(ClientError) -> DetailedResult {
+    ) async throws(ClientError) -> OperationResult {
         let isWrite = !operation.isReadOnly
         let request = isWrite ? codec.encodeRequest(operation, requestID: nil) : codec.encodeRequest(operation, consistency: consistency)
         let answer = try await once(

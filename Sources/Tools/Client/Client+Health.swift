@@ -4,18 +4,13 @@ import Keyspace
 import Wire
 
 extension Client {
-    /// The events that one member remembers, oldest first. Members of earlier releases reject it as unimplemented.
+    /// The events that one member remembers, oldest first.
     public func notableEvents(at member: Endpoint) async throws(ClientError) -> [NotableEvent] {
         try read(try await ask(member, MethodPath(Wire.Path.clusterEvents), Bytes()), isWrite: false, codec.decodeNotableEvents)
     }
 
     /// Makes a linearizable read that every user may make, and that no rate limit refuses.
-    package func confirmQuorum() async throws(ClientError) {
-        do { _ = try await quotas() } catch {
-            guard error.isUnimplemented else { throw error }
-            _ = try await count(of: .key("health"))
-        }
-    }
+    package func confirmQuorum() async throws(ClientError) { _ = try await quotas() }
 
     /// One attempt at a read that only this member can answer.
     func ask(_ member: Endpoint, _ path: MethodPath, _ request: Bytes) async throws(ClientError) -> Bytes {

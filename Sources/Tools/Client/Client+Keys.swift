@@ -81,7 +81,7 @@ extension Client {
 
     /// A get or a strlen of what one member has, whoever answers first, and how old it may be; nil from members that do not
     /// tell.
-    package func local(_ operation: Operation) async throws(ClientError) -> (result: DetailedResult, age: Wire.ResponseHeader?) {
+    package func local(_ operation: Operation) async throws(ClientError) -> (result: OperationResult, age: Wire.ResponseHeader?) {
         let path = MethodPath(Wire.Path.path(of: operation))
         let answer = try await call(path, codec.encodeRequest(operation, consistency: .local), isSafe: true)
         return try read(answer, isWrite: false) { (span) throws(Wire.DecodeFailure) in
@@ -95,7 +95,7 @@ extension Client {
     /// One operation of any kind, and the store's revision after it (0 for what only reads, but for keys). Keys are gathered.
     package func perform(
         _ operation: Operation, _ consistency: Wire.Consistency = .linearizable
-    ) async throws(ClientError) -> (result: DetailedResult, revision: UInt64) {
+    ) async throws(ClientError) -> (result: OperationResult, revision: UInt64) {
         if KeyScan(operation) != nil {
             let (keys, revision) = try await gather(operation, consistency)
             return (.keys(keys), revision)

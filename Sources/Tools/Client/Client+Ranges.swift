@@ -9,7 +9,6 @@ package struct KeyListing: Sendable {
     let keys: KeyRange
     package let entries: [KeyEntry]
     let revision: UInt64
-    /// 0 from an older member.
     let cluster: ClusterID
 }
 
@@ -64,7 +63,7 @@ extension Client {
             decode: { span in
                 let page = try codec.decodeRangeResponse(span)
                 if page.revision > 0 { head.revision = page.revision }
-                if page.cluster != 0 { head.cluster = page.cluster }
+                head.cluster = page.cluster
                 return page.entries
             }, body)
         return head

@@ -45,7 +45,7 @@ final class WriteSession {
 extension Client {
     private static let openSessionPath = MethodPath(Wire.Path.clusterOpenSession)
 
-    /// Makes a write. `encode` gives the request; nil: without a session, as far as the cluster knows none.
+    /// Makes a write. `encode` gives the request; nil: without a session.
     func write(_ path: MethodPath, _ encode: (Wire.RequestID?) -> Bytes) async throws(ClientError) -> Bytes {
         let began = loop.now
         let deadline = began + options.timeout
@@ -67,11 +67,11 @@ extension Client {
         }
     }
 
-    /// This client's session, opened when there is none; nil when the cluster knows none.
+    /// This client's session, opened when there is none; nil if the options say so.
     private func session(until deadline: Instant) async throws(ClientError) -> WriteSession? {
         while true {
             if let writeSession { return writeSession }
-            guard options.usesSession, !sessionsAreUnknown else { return nil }
+            guard options.usesSession else { return nil }
             if isOpeningSession {
                 await withUnsafeContinuation { sessionWaiters.append($0) }
             } else {
@@ -95,12 +95,7 @@ extension Client {
             let id = try read(answer, isWrite: false, codec.decodeOpenSessionResponse)
             writeSession = WriteSession(id: id)
         } catch {
-            guard case .rejected(let status) = error.kind,
-                status.code == .unimplemented || status.code == .failedPrecondition
-            else {
-                throw ClientError(error.kind, isWrite: true, attempts: error.attempts, elapsed: error.elapsed)
-            }
-            sessionsAreUnknown = true
+            throw ClientError(error.kind, isWrite: true, attempts: error.attempts, elapsed: error.elapsed)
         }
     }
 

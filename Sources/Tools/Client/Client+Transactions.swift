@@ -3,15 +3,15 @@ import GRPC
 import Keyspace
 
 /// What a transaction brought.
-public struct DetailedAnswer: Sendable, Equatable {
+public struct TransactionAnswer: Sendable, Equatable {
     /// Whether its conditions held, or there was none.
     public var succeeded: Bool
     /// One for each operation of the branch that was done, in order.
-    public var results: [DetailedResult]
+    public var results: [OperationResult]
     /// The store's revision after it.
     public var revision: UInt64
 
-    public init(succeeded: Bool = true, results: [DetailedResult], revision: UInt64) {
+    public init(succeeded: Bool = true, results: [OperationResult], revision: UInt64) {
         self.succeeded = succeeded
         self.results = results
         self.revision = revision
@@ -28,19 +28,19 @@ public enum ConditionalWrite: Sendable, Equatable {
 
 extension Client {
     /// All of its operations, as one entry of the log, or none.
-    package func transact(_ transaction: Transaction) async throws(ClientError) -> DetailedAnswer {
+    package func transact(_ transaction: Transaction) async throws(ClientError) -> TransactionAnswer {
         let (result, revision) = try await perform(.transact(transaction))
         guard case .transaction(let results, let succeeded) = result,
             results.count == (succeeded ? transaction.operations : transaction.otherwise).count
         else { throw unexpected }
-        return DetailedAnswer(succeeded: succeeded, results: results, revision: revision)
+        return TransactionAnswer(succeeded: succeeded, results: results, revision: revision)
     }
 
     /// Does `operations` when all conditions hold, and else what is to be done otherwise; as one entry of the log, with nothing in
     /// between. Refuses an operation that deletes every key, as an empty prefix would: see `deleteAll`.
     public func transact(
         if conditions: [Condition], then operations: [Operation], otherwise: [Operation] = []
-    ) async throws(ClientError) -> DetailedAnswer {
+    ) async throws(ClientError) -> TransactionAnswer {
         guard !(operations + otherwise).contains(where: \.deletesEveryKey) else {
             throw ClientError(.rejected(Status(.invalidArgument, "the prefix or range is empty; to delete every key, call deleteAll")))
         }

@@ -5,7 +5,7 @@ import Wire
 
 // Who uses the store, and the quotas of prefixes.
 extension Client {
-    /// The largest folders under a prefix. Members of earlier releases reject it as unimplemented.
+    /// The largest folders under a prefix.
     public func folders(under prefix: Bytes, limit: Int = .max) async throws(ClientError) -> FolderReport {
         let (codec, parts) = (codec, Gathered<FolderReport>())
         let request = codec.encodeUsageRequest(prefix: prefix, limit: max(1, limit))
@@ -20,10 +20,6 @@ extension Client {
 
     /// Replaces the quota of a prefix. One without limits removes it.
     public func setQuota(_ quota: PrefixQuota) async throws(ClientError) {
-        // An earlier release would ignore the rate, and might take the rest for a removal.
-        if quota.requests != nil, try await !hasRateLimits() {
-            throw ClientError(.rejected(Status(.failedPrecondition, Failure.needsFinalizing("a rate for a prefix").message)), attempts: [])
-        }
         _ = try await call(MethodPath(Wire.Path.clusterSetQuota), codec.encode(quota), isSafe: false)
     }
 

@@ -40,8 +40,6 @@ public actor Client {
     var writeSession: WriteSession?
     var isOpeningSession = false
     var sessionWaiters: [UnsafeContinuation<Void, Never>] = []
-    /// The cluster is of a version that knows no sessions.
-    var sessionsAreUnknown = false
 
     /// The most members that are remembered.
     static let maxEndpoints = 100

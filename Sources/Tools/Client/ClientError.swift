@@ -81,9 +81,6 @@ public struct ClientError: Error, Sendable, CustomStringConvertible {
     /// The store refused a write because it has reached its quota.
     public var isOverQuota: Bool { if case .rejected(let status) = kind { status.reason == .noSpace } else { false } }
 
-    /// The member runs a release without this call.
-    package var isUnimplemented: Bool { if case .rejected(let status) = kind { status.code == .unimplemented } else { false } }
-
     /// The user has exceeded its rate limit, which shares its status code with the size limits and the store's quota.
     package var isRateLimit: Bool { if case .rejected(let status) = kind { status.reason == .rateLimited } else { false } }
 

@@ -137,7 +137,7 @@ class Watch(Handle):
         if message is None:
             return self._drop(stream)
         self._cluster_id = self._cluster_id or message.cluster_id
-        if message.cluster_id not in (0, self._cluster_id):
+        if message.cluster_id != self._cluster_id:
             self._drop(stream)
             raise StoreReplaced(f"the store was wiped, restored or rebuilt: {REMEDY}")
         if message.compacted_revision:

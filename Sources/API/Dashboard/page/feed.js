@@ -111,7 +111,7 @@ export class Feed {
     if (answer?.status === 401) this.history.wantSignIn.add(name); else this.history.wantSignIn.delete(name);
   }
 
-  // What a member remembers, and how far our clock is ahead of its own. Null from an older member, or without an answer.
+  // What a member remembers, and how far our clock is ahead of its own. Null without an answer.
   async recall(name, what) {
     try {
       const asked = Date.now();
@@ -188,7 +188,7 @@ async function ticket(token, { http_address: address, run_id: run }) {
 // A refusal, in the server's words.
 export class Refused extends Error {
   constructor(status, body) {
-    super(body.message ?? (status === 404 ? 'this member runs an older version without this feature' : `HTTP ${status}`));
+    super(body.message ?? `HTTP ${status}`);
     this.status = status;
     this.code = body.code ?? '';
     this.notApplied = body.not_applied ?? status < 500;

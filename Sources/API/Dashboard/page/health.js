@@ -105,9 +105,8 @@ export class Health {
     if (!this.answering.length) {
       return { tone: 'bad', level: 'down', title: 'No contact', summary: 'No member is responding', advice: 'Either the cluster is down or this browser cannot reach it.' };
     }
-    const [best] = this.answering.map(({ state }) => state).filter(({ health }) => health)
+    const [best] = this.answering.map(({ state }) => state)
       .sort((a, b) => b.health.priority - a.health.priority || b.term - a.term);
-    if (!best) return { tone: 'idle', title: 'No verdict', summary: 'The members that respond run an older version', advice: 'Run swiftwater health.' };
     const { level, condition, title, reason: summary, advice } = best.health;
     const verdict = { tone: CONDITION_TONES[condition] ?? TONES[level] ?? 'idle', level, condition, title, summary, advice };
     const cutOff = this.members.filter(({ isCutOff }) => isCutOff);

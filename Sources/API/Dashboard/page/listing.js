@@ -58,13 +58,9 @@ export class Listing {
   async fetch(signal) {
     const { prefix, search, at } = this.query;
     const range = { prefix, start_after: this.pager.after, limit: PAGE };
-    try {
-      if (!at) return await this.api.send(this.origin, `/v1/kv/${search ? 'search' : 'usage'}`, { ...range, contains: search || undefined }, { patienceMs: BULK_MS, signal });
-    } catch (error) {
-      if (error.status !== 404 || search) throw error;
-    }
-    // Earlier revisions, and members that are not upgraded yet, have only a flat list.
-    const page = await this.api.kv('keys', { ...range, at_revision: at || undefined });
+    if (!at) return this.api.send(this.origin, `/v1/kv/${search ? 'search' : 'usage'}`, { ...range, contains: search || undefined }, { patienceMs: BULK_MS, signal });
+    // Earlier revisions have only a flat list.
+    const page = await this.api.kv('keys', { ...range, at_revision: at });
     return { ...page, entries: page.keys.map((name) => ({ name })), isFlat: true };
   }
 

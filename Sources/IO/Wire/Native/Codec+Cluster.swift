@@ -90,7 +90,6 @@ extension Wire.Codec {
             status.appliedIndex = Index(message.applied_index)
             status.revision = message.revision
             status.history.compacted = message.compacted_revision
-            // Members of older versions keep no past, and do not tell.
             let history = message.history?.pointee
             status.history.limits = HistoryLimits(ageMs: history?.age_ms ?? 0, bytes: history?.bytes ?? 0)
             status.history.bytes = history?.bytes_in_use ?? 0

@@ -42,12 +42,7 @@ struct ClientLimit: Sendable {
     }
 
     private func isRecent(_ client: Client) async throws(ClientError) -> Bool {
-        do {
-            let load = try await ClusterLoad(client, seconds: LoadReport.longest.milliseconds / 1_000)
-            return load.counts.rows[.client, default: []].contains { $0.name == name }
-        } catch {
-            guard error.isUnimplemented else { throw error }
-            return false
-        }
+        let load = try await ClusterLoad(client, seconds: LoadReport.longest.milliseconds / 1_000)
+        return load.counts.rows[.client, default: []].contains { $0.name == name }
     }
 }

@@ -50,10 +50,6 @@ struct DashboardArguments: Tool {
     /// The first one serves the page. A member that was given under an address of its own, as through a tunnel, is reached there.
     private static func members(_ client: Client) throws(Failure) -> [Relay.Member] {
         let (first, all) = try client.waiting { () async throws(ClientError) in (try await client.status(), await client.statusOfAll()) }
-        guard first.supportedFeatureLevel >= FeatureLevel.prefixQuotas.rawValue else {
-            throw Failure(
-                "\(first.name) runs an earlier release, whose page cannot be relayed", hint: "give --endpoints an upgraded member")
-        }
         let names = [first.name] + Set(all.map(\.name)).subtracting([first.name, ""]).sorted()
         return names.compactMap { name in
             (all.first { $0.name == name && $0.hasAnswered } ?? all.first { $0.name == name }).map {

@@ -22,7 +22,7 @@ struct HealthReport {
         self.reports = reports
         let statuses = reports.compactMap(\.status)
         let hasOlderRival = statuses.contains { $0.diagnosis == nil && !$0.rivals.isEmpty }
-        let assessment = Assessment(reports.compactMap { Self.answer(in: $0, among: reports) }, hasOlderRival: hasOlderRival)
+        let assessment = Assessment(reports.compactMap(Self.answer), hasOlderRival: hasOlderRival)
         hasRival = assessment.hasRival
         remedies = assessment.remedies
         quotedRivals = statuses.first { $0.name == assessment.judge }?.rivals
@@ -30,14 +30,14 @@ struct HealthReport {
     }
 
     /// Nil if nobody answers at the member's address.
-    private static func answer(in report: MemberReport, among reports: [MemberReport]) -> Assessment.Answer? {
+    private static func answer(in report: MemberReport) -> Assessment.Answer? {
         var answer = Assessment.Answer(name: report.stranger?.name ?? report.label)
         answer.diagnosis = report.refusal
         guard let status = report.status ?? report.stranger else { return report.presence == .unreachable ? nil : answer }
         answer.cluster = status.clusterID
         answer.term = status.term
         answer.hasLeader = status.hasLeader
-        answer.health = status.health ?? verdict(onBehalfOf: status, reports)
+        answer.health = status.health
         answer.diagnosis = status.diagnosis
         // An obstacle ends with the remedy, and is shown as the cause.
         if status.diagnosis == nil, status.obstacle.isEmpty { answer.sentence = status.remedy }
@@ -112,17 +112,6 @@ struct HealthReport {
     }
 
     // MARK: Verdicts of this client
-
-    /// Uses what this client reaches in place of what that member does.
-    private static func verdict(onBehalfOf status: Wire.Status, _ reports: [MemberReport]) -> ClusterHealth {
-        var check = HealthCheck(status)
-        check.hasLostLeader = true
-        for report in reports where status.members.contains(where: { $0.name == report.name }) && report.name != status.name {
-            if report.presence == .unreachable { check.problems[report.name] = .unreachable }
-            if report.presence == .notServing || report.status?.leader.isEmpty == true { check.problems[report.name] = .notServing }
-        }
-        return check.verdict
-    }
 
     private static func withoutStatus(_ reports: [MemberReport], _ signInFailure: ClientError?, hasRemedy: Bool) -> ClusterHealth {
         let facts = reports.map { "\($0.label): \(brief($0))" }.joined(separator: "; ")

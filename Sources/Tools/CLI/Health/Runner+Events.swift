@@ -31,7 +31,7 @@ extension Runner {
             return Printed(line: JSONText.of([("events", list), ("missing", gaps)]).text)
         }
         var printed = Printed(lines: events.map { "\(Self.timestamp($1.timeMs))  " + Quoting.oneLine(Bytes(utf8: "\($0) \($1.text)")) })
-        printed.errors = missing.map { "no events from \($0): \($1.isUnimplemented ? "it runs an older version" : $1.brief)\n" }.joined()
+        printed.errors = missing.map { "no events from \($0): \($1.brief)\n" }.joined()
         return printed
     }
 

@@ -19,20 +19,18 @@ package struct ClusterPrinter: Sendable {
     func status(_ reports: [MemberReport], signInFailure: ClientError? = nil) -> Printed {
         let health = HealthReport(reports, signInFailure: signInFailure)
         let code: ExitCode = reports.contains(where: \.hasAnswered) ? .done : signInFailure == nil ? .noAnswer : health.exitCode
-        // Older members report neither their feature level nor their quota.
-        let hasLevels = reports.contains { $0.status?.featureLevel ?? 0 > 0 }
         let upgrade = UpgradeState(reports.compactMap(\.status))
         guard style != .json else {
             var fields: [(String, any JSONValue)] = [
                 ("members", reports.map { Self.json($0, lagMs: Self.lagMs(of: $0.name, in: reports)) })
             ]
-            if hasLevels { fields.append(("can_finalize", upgrade == .canBeFinalized)) }
+            if reports.contains(where: \.hasAnswered) { fields.append(("can_finalize", upgrade == .canBeFinalized)) }
             fields.append(("health", health.json))
             return Printed(line: JSONText.of(fields).text, code: code)
         }
         var table = TextTable([
             ("NAME", .left), ("ADDRESS", .left), ("ROLE", .left), ("TERM", .right), ("LEADER", .left),
-            ("LAST LOG", .right), ("COMMIT", .right), ("APPLIED", .right), ("ROUND TRIP", .right), (hasLevels ? "QUOTA USE" : "", .left),
+            ("LAST LOG", .right), ("COMMIT", .right), ("APPLIED", .right), ("ROUND TRIP", .right), ("QUOTA USE", .left),
         ])
         for report in reports {
             let name = report.name.isEmpty ? "?" : report.name
@@ -43,8 +41,8 @@ package struct ClusterPrinter: Sendable {
                     [
                         name, "\(report.endpoint)", Self.role(status), "\(status.term)",
                         status.leader.isEmpty ? "-" : status.leader, "\(status.lastLogIndex)", "\(status.commitIndex)",
-                        "\(status.appliedIndex)", Durations.text(report.roundTrip),
-                    ] + (hasLevels ? [Self.quotaUse(status)] : []),
+                        "\(status.appliedIndex)", Durations.text(report.roundTrip), Self.quotaUse(status),
+                    ],
                     note: Self.joined(lag, Self.note(on: name, in: reports) ?? status.certificateSecondsLeft.flatMap(Self.warning)))
             case .failure:
                 let cause = Self.shown(HealthReport.brief(report))
@@ -115,7 +113,6 @@ package struct ClusterPrinter: Sendable {
     }
 
     private static func quotaUse(_ status: Wire.Status) -> String {
-        guard status.featureLevel > 0 else { return "-" }
         let used = ProgressBar.size(status.storeBytes)
         guard status.quotaBytes > 0 else { return "\(used), no quota" }
         let percent = Durations.fixed(100 * Double(status.storeBytes) / Double(status.quotaBytes), places: 1)
@@ -152,13 +149,9 @@ package struct ClusterPrinter: Sendable {
                 ("compacted_revision", status.history.compacted), ("version", status.version),
                 ("uptime_ms", status.uptimeMs), ("member_id", "\(status.memberID)"), ("cluster_id", "\(status.clusterID)"),
                 ("round_trip_ms", Double(report.roundTrip.nanoseconds / 1000) / 1000),
+                ("store_bytes", status.storeBytes), ("history_bytes", status.history.bytes), ("quota_bytes", status.quotaBytes),
+                ("feature_level", status.featureLevel), ("supported_feature_level", status.supportedFeatureLevel),
             ]
-            if status.featureLevel > 0 {
-                members += [
-                    ("store_bytes", status.storeBytes), ("history_bytes", status.history.bytes), ("quota_bytes", status.quotaBytes),
-                    ("feature_level", status.featureLevel), ("supported_feature_level", status.supportedFeatureLevel),
-                ]
-            }
             if let left = status.certificateSecondsLeft { members.append(("certificate_seconds_left", left)) }
             if let archive = status.archive { members.append(("archive", json(archive, isUpToDate: status.isArchiveUpToDate))) }
             if !report.cause.isEmpty { members.append(("obstacle", report.cause)) }

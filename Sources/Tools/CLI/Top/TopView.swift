@@ -59,7 +59,7 @@ struct TopView: Sendable {
             "Load per second on \(count) member\(count == 1 ? "" : "s"), over the last \(max(1, report.duration.milliseconds / 1_000)) s"
         ]
             + load.missing.map {
-                "without \($0.member): \($0.error.isUnimplemented ? "it runs an earlier release" : $0.error.attempts.first?.reason ?? $0.error.brief)"
+                "without \($0.member): \($0.error.attempts.first?.reason ?? $0.error.brief)"
             }
             + table.lines
     }

@@ -10,7 +10,7 @@ package struct ResultPrinter: Sendable {
     package init(_ style: Style) { self.style = style }
 
     /// The answer to one operation. `revision` is the store's after a write; for reads it is not known.
-    package func printed(_ result: DetailedResult, of operation: Operation, revision: UInt64) -> Printed {
+    package func printed(_ result: OperationResult, of operation: Operation, revision: UInt64) -> Printed {
         switch (style, result) {
         case (.json, _):
             return Printed(
@@ -25,7 +25,7 @@ package struct ResultPrinter: Sendable {
     }
 
     /// The answer to a read of what one member has. How old it may be is for a person, beside the answer.
-    package func printed(_ result: DetailedResult, of operation: Operation, age: Wire.ResponseHeader?) -> Printed {
+    package func printed(_ result: OperationResult, of operation: Operation, age: Wire.ResponseHeader?) -> Printed {
         guard let age else { return printed(result, of: operation, revision: 0) }
         if style == .json {
             var told = members(result, of: operation, revision: 0) + [("applied_index", age.appliedIndex)]
@@ -39,7 +39,7 @@ package struct ResultPrinter: Sendable {
     }
 
     /// The answers of a transaction: one a line. A condition that does not hold is told beside them.
-    package func printed(_ answer: DetailedAnswer, of transaction: Transaction) -> Printed {
+    package func printed(_ answer: TransactionAnswer, of transaction: Transaction) -> Printed {
         let code: ExitCode = answer.succeeded ? .done : .noSuchKey
         guard style != .json else {
             var told = members(answer.results, of: transaction, succeeded: answer.succeeded)
@@ -53,13 +53,13 @@ package struct ResultPrinter: Sendable {
     }
 
     /// A value without quotes or a newline.
-    package func raw(_ result: DetailedResult, of operation: Operation) -> Printed {
+    package func raw(_ result: OperationResult, of operation: Operation) -> Printed {
         guard style != .json, case .value(let value?, _, _, _, _) = result else { return printed(result, of: operation, revision: 0) }
         return Printed(output: ResultPrinter(.plain).bytes(value))
     }
 
     /// Key and value, a line each. Missing keys are named on standard error.
-    package func values(_ answer: DetailedAnswer, of reads: [Operation]) -> Printed {
+    package func values(_ answer: TransactionAnswer, of reads: [Operation]) -> Printed {
         var all = style == .json ? printed(answer, of: Transaction(if: [], reads)) : Printed()
         all.code = answer.results.map(code).max() ?? .done
         for (result, read) in zip(answer.results, reads) where style != .json {
@@ -97,7 +97,7 @@ package struct ResultPrinter: Sendable {
     }
 
     /// One result on one line, without its end.
-    private func line(_ result: DetailedResult) -> [UInt8] {
+    private func line(_ result: OperationResult) -> [UInt8] {
         switch result {
         case .pong: Array("PONG".utf8)
         case .set, .appended: Array("OK".utf8)
@@ -142,7 +142,7 @@ package struct ResultPrinter: Sendable {
     private func shown(_ key: Bytes?) -> String { key.map { $0.utf8String ?? $0.description } ?? "" }
 
     /// At the prompt a missing key is an answer like any other; in a shell it is what `if` asks about.
-    private func code(_ result: DetailedResult) -> ExitCode {
+    private func code(_ result: OperationResult) -> ExitCode {
         switch result {
         case .value(nil, _, _, _, _), .deleted(nil): .noSuchKey
         default: .done
@@ -175,7 +175,7 @@ extension ResultPrinter {
 
     /// Of the branch that was done.
     private func members(
-        _ results: [DetailedResult], of transaction: Transaction, succeeded: Bool
+        _ results: [OperationResult], of transaction: Transaction, succeeded: Bool
     ) -> [(String, any JSONValue)] {
         let operations = succeeded ? transaction.operations : transaction.otherwise
         let each = zip(results, operations).map { JSONText.of(members($0, of: $1, revision: nil)) }
@@ -183,7 +183,7 @@ extension ResultPrinter {
     }
 
     private func members(
-        _ result: DetailedResult, of operation: Operation, revision: UInt64?
+        _ result: OperationResult, of operation: Operation, revision: UInt64?
     ) -> [(String, any JSONValue)] {
         let key: [(String, any JSONValue)] = operation.key.map { [("key", Self.json($0))] } ?? []
         let after: [(String, any JSONValue)] = revision.map { [("revision", $0)] } ?? []

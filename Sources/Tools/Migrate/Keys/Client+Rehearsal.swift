@@ -5,10 +5,9 @@ import Keyspace
 import Wire
 
 extension Client {
-    /// The cluster's prefix quotas. Earlier releases have none.
+    /// The cluster's prefix quotas.
     func quotaRehearsal(_ status: Wire.Status) async throws(ClientError) -> QuotaRehearsal {
-        let level = FeatureLevel(status.featureLevel)
-        return QuotaRehearsal(level >= .prefixQuotas ? try await quotas() : [], at: level)
+        QuotaRehearsal(try await quotas(), at: FeatureLevel(status.featureLevel))
     }
 
     /// Adds the sizes that the rehearsal lacks. Also returns a warning if this user may not read some.

@@ -3,10 +3,10 @@ import GRPCCore
 
 /// The store in which a revision counts. A store that is wiped, restored or rebuilt gets another ID, and reuses revisions.
 struct ClusterID: Sendable {
-    /// 0 means unknown: older members send no ID.
+    /// 0 until the first response.
     private(set) var value: UInt64 = 0
 
-    func conflicts(with other: UInt64) -> Bool { value != 0 && other != 0 && value != other }
+    func conflicts(with other: UInt64) -> Bool { value != 0 && value != other }
 
     /// Remembers the first ID, and throws the status for compaction on any other.
     mutating func confirm(_ other: UInt64) throws {
