@@ -54,13 +54,13 @@ struct ClusterCallTests {
         let members = try await cluster(1)
         defer { members.forEach { $0.stop() } }
         let client = Client.of(members)
-        let created = try await client.set("k", .data("one"), ifAbsent: true)
-        let again = try await client.set("k", .data("two"), ifAbsent: true)
+        let created = try await client.set("k", .data("one"), ifRevision: 0)
+        let again = try await client.set("k", .data("two"), ifRevision: 0)
         let changed = try await client.set("k", .data("two"), ifRevision: 1)
         let late = try await client.set("k", .data("three"), ifRevision: 1)
         let missing = try await client.set("no", .data("x"), ifRevision: 7)
-        let always = try await client.set("k", .data("four"), ifAbsent: false)
-        #expect([created, changed, always] == [.written(revision: 1), .written(revision: 2), .written(revision: 3)])
+        let last = try await client.set("k", .data("four"), ifRevision: 2)
+        #expect([created, changed, last] == [.written(revision: 1), .written(revision: 2), .written(revision: 3)])
         #expect(again == .refused(value: .data("one"), revision: 1))
         #expect(late == .refused(value: .data("two"), revision: 2))
         #expect(missing == .refused(value: nil, revision: 0))
@@ -283,22 +283,6 @@ struct ClusterCallTests {
         other.change { $0.clusterID = 2 }
         while await client.statusOfAll().last?.otherCluster != 2, other.calls.isEmpty { try await Task.sleep(for: .milliseconds(20)) }
         #expect(other.calls.isEmpty)
-        await client.close()
-    }
-
-    @Test("A transaction refuses to delete every key, which takes a call of its own")
-    func emptyPrefix() async throws {
-        let store = FakeStore()
-        store.keepHistory()
-        let member = try await FakeMember(store: store)
-        defer { member.stop() }
-        let client = Client.of([member])
-        try await client.set("k", .data("one"))
-        let everything = Operation.deleteRange(.prefix(""))
-        for operation in [everything, .transact(Transaction([], otherwise: [everything]))] {
-            await #expect(throws: ClientError.self) { try await client.transact(if: [], then: [operation]) }
-        }
-        #expect(try await client.deleteAll() == 1)
         await client.close()
     }
 }

@@ -131,7 +131,7 @@ struct SessionTests {
             try await client.append("other", "v")
             member.next(.appliedThen(Status(.unknown, "leadership lost")))
             // Without a session the repeat would find its own write, and be refused.
-            let answer = try await client.set("k", .data("mine"), ifAbsent: true)
+            let answer = try await client.set("k", .data("mine"), ifRevision: 0)
             #expect(answer == .written(revision: 2))
         }
     }

@@ -99,18 +99,6 @@ extension Client {
         }
     }
 
-    /// The key goes when this lease ends.
-    @discardableResult
-    public func set(_ key: Bytes, _ value: Value, lease: UInt64) async throws(ClientError) -> UInt64 {
-        try await perform(.setLeased(key: key, value: value, lease: .granted(id: lease))).revision
-    }
-
-    /// The key goes after this time, unless it is written again, or its lease (which `get` in a transaction tells) is kept alive.
-    @discardableResult
-    public func set(_ key: Bytes, _ value: Value, ttl: Interval) async throws(ClientError) -> UInt64 {
-        try await perform(.setLeased(key: key, value: value, lease: .own(ttlMs: ttl.milliseconds))).revision
-    }
-
     private static let grantPath = MethodPath(Wire.Path.leaseGrant)
     private static let keepAlivePath = MethodPath(Wire.Path.leaseKeepAlive)
     private static let revokePath = MethodPath(Wire.Path.leaseRevoke)

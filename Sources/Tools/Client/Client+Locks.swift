@@ -34,13 +34,7 @@ extension Client {
     /// and queues again if one lasts for `ttl`.
     ///
     /// `value`: what `followHolder` tells others of this holder.
-    public func withLock<Value: Sendable>(
-        _ name: Bytes, value: Bytes = Bytes(), ttl: Interval = .seconds(10),
-        _ body: @escaping @Sendable (HeldLock) async throws -> Value
-    ) async throws -> Value {
-        try await withLock(name, value: value, ttl: ttl, until: .never, onLoss: { _ in }, body)
-    }
-
+    ///
     /// Throws `LockTimeout` at the deadline, but takes a free lock even after it. `onLoss` is called as soon as a held lock is lost, even
     /// if `body` was cancelled before.
     package func withLock<Value: Sendable>(

@@ -1,5 +1,4 @@
 import Base
-import GRPC
 import Keyspace
 
 /// What a transaction brought.
@@ -37,22 +36,11 @@ extension Client {
     }
 
     /// Does `operations` when all conditions hold, and else what is to be done otherwise; as one entry of the log, with nothing in
-    /// between. Refuses an operation that deletes every key, as an empty prefix would: see `deleteAll`.
+    /// between.
     public func transact(
         if conditions: [Condition], then operations: [Operation], otherwise: [Operation] = []
     ) async throws(ClientError) -> TransactionAnswer {
-        guard !(operations + otherwise).contains(where: \.deletesEveryKey) else {
-            throw ClientError(.rejected(Status(.invalidArgument, "the prefix or range is empty; to delete every key, call deleteAll")))
-        }
-        return try await transact(Transaction(if: conditions, operations, otherwise: otherwise))
-    }
-
-    /// Deletes every key in one revision, and returns their number.
-    @discardableResult
-    public func deleteAll() async throws(ClientError) -> UInt64 {
-        let answer = try await transact(Transaction([.deleteRange(.prefix(Bytes()))]))
-        guard case .rangeDeleted(let page)? = answer.results.first else { throw unexpected }
-        return page.count
+        try await transact(Transaction(if: conditions, operations, otherwise: otherwise))
     }
 
     /// Writes only when `revision` is still the one that last changed the key; 0: when there is no such key. With the revision that
@@ -67,22 +55,6 @@ extension Client {
         case .set?: return .written(revision: answer.revision)
         case .value(let value, let revision, _, _, _)?: return .refused(value: value, revision: revision)
         default: throw unexpected
-        }
-    }
-
-    /// Writes only when there is no such key; `ifAbsent: false` writes whatever there is.
-    public func set(_ key: Bytes, _ value: Value, ifAbsent: Bool) async throws(ClientError) -> ConditionalWrite {
-        if ifAbsent { return try await set(key, value, ifRevision: 0) }
-        return .written(revision: try await set(key, value))
-    }
-}
-
-extension Operation {
-    fileprivate var deletesEveryKey: Bool {
-        switch self {
-        case .deleteRange(.span(let start, let end), _): start.isEmpty && end == nil
-        case .transact(let inner): (inner.operations + inner.otherwise).contains(where: \.deletesEveryKey)
-        default: false
         }
     }
 }

@@ -1,9 +1,4 @@
-@_exported import struct Base.HostPort
+import Base
 
 /// Where a member listens.
 public typealias Endpoint = HostPort
-
-extension Endpoint {
-    /// Parses `HOST:PORT` or `[IPv6]:PORT`.
-    public init(_ text: String) throws(Failure) { try self.init(parsing: text) }
-}
