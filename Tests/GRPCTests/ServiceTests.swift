@@ -8,7 +8,7 @@ struct ServiceTests {
     private func named(_ name: String) -> Bytes {
         guard !name.isEmpty else { return Bytes() }
         var writer = ByteWriter()
-        writer.write(field: 1, Bytes(utf8: name))
+        writer.write(field: .bytes(1, Bytes(utf8: name)))
         return writer.finish()
     }
 
@@ -64,13 +64,13 @@ struct ServiceTests {
     private var files: Bytes {
         func message(_ fields: [(Int, Bytes)]) -> Bytes {
             var writer = ByteWriter()
-            for (field, value) in fields { writer.write(field: field, value) }
+            for (field, value) in fields { writer.write(field: .bytes(field, value)) }
             return writer.finish()
         }
         func extending(_ type: String, _ number: UInt64) -> Bytes {
             var writer = ByteWriter()
-            writer.write(field: 1, "ext")
-            writer.write(field: 2, Bytes(utf8: type))
+            writer.write(field: .bytes(1, "ext"))
+            writer.write(field: .bytes(2, Bytes(utf8: type)))
             writer.writeTag(field: 3, .varint)
             writer.writeVarint(number)
             return writer.finish()
@@ -96,8 +96,8 @@ struct ServiceTests {
         let path = MethodPath("/grpc.reflection.\(version).ServerReflection/ServerReflectionInfo")
         func ask(_ field: Int, _ value: Bytes) async -> [(Int, Bytes)] {
             var request = ByteWriter()
-            request.write(field: 1, "host")
-            request.write(field: field, value)
+            request.write(field: .bytes(1, "host"))
+            request.write(field: .bytes(field, value))
             let asked = request.finish()
             let result = await harness.stream(channel, path) { stream in
                 stream.send(asked)

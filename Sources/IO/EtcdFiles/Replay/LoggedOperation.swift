@@ -39,7 +39,7 @@ enum LoggedOperation {
             }
             return operations
         }
-        self = .transaction(comparisons: try fields.repeated(1).map(ProtoFields.init), success: try branch(2), failure: try branch(3))
+        self = .transaction(comparisons: try fields.repeated(1).map(ProtoFields.init(_:)), success: try branch(2), failure: try branch(3))
     }
 
     /// Whether it has a put, which the NOSPACE alarm rejects. Earlier patch releases look only one level into a transaction.

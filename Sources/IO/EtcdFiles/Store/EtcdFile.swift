@@ -115,14 +115,9 @@ public struct EtcdFile: ~Copyable {
 extension Lease {
     /// `leasepb.Lease`: the id under 1, the time to live in seconds under 2, and what was left of it when a leader last noted that.
     init?(stored bytes: Bytes) {
-        var reader = ByteReader(bytes)
-        var numbers: [UInt64: UInt64] = [:]
-        while !reader.isAtEnd {
-            guard let tag = try? reader.readVarint(), tag & 7 == 0, let number = try? reader.readVarint() else { return nil }
-            numbers[tag >> 3] = number
-        }
-        guard let id = numbers[1], id != 0, let seconds = numbers[2] else { return nil }
-        self.init(id: id, etcdSeconds: Int64(bitPattern: seconds))
+        guard let fields = try? ProtoFields(bytes), fields.all.allSatisfy({ $0.bytes == nil }), fields.flag(1), fields.has(2)
+        else { return nil }
+        self.init(id: fields.number(1), etcdSeconds: fields.signed(2))
         guard ttlMs > 0 else { return nil }
     }
 }

@@ -4,9 +4,7 @@ import Base
 /// that this takes (descriptor.proto).
 struct DescriptorIndex {
     private struct File {
-        var name = Bytes()
-        var package = Bytes()
-        var dependencies: [Bytes] = []
+        let dependencies: [Bytes]
         /// The serialized FileDescriptorProto.
         let descriptor: Bytes
     }
@@ -26,14 +24,17 @@ struct DescriptorIndex {
 
     /// Files of the given names are left out.
     init(_ set: Bytes, except hidden: Set<Bytes> = []) throws(ByteReader.Failure) {
-        var reader = ByteReader(set)
-        while !reader.isAtEnd {
-            let (field, type) = try reader.readTag()
-            if field == 1, type == .lengthDelimited {
-                try addFile(try reader.readLengthDelimited(), except: hidden)
-            } else {
-                try reader.skip(type)
-            }
+        for descriptor in try ProtoFields(decoding: set).repeated(1) {
+            let file = try ProtoFields(decoding: descriptor)
+            if hidden.contains(file.bytes(1)) { continue }
+            let place = files.count
+            files.append(File(dependencies: file.repeated(3), descriptor: descriptor))
+            byName[file.bytes(1)] = place
+            let package = file.bytes(2)
+            for message in try file.eachNested(4) { try addMessage(message, in: package, place, depth: 0) }
+            for type in try file.eachNested(5) { try addEnum(type, in: package, place) }
+            for service in try file.eachNested(6) { try addNamed(service, in: package, place, members: [2]) }
+            for field in try file.eachNested(7) { try addExtension(field, in: package, place) }
         }
     }
 
@@ -66,111 +67,37 @@ struct DescriptorIndex {
 
     // MARK: Reading
 
-    private mutating func addFile(_ descriptor: Bytes, except hidden: Set<Bytes>) throws(ByteReader.Failure) {
-        var file = File(descriptor: descriptor)
-        // What is declared needs the package, which may come after it.
-        try Self.eachField(descriptor) { (field, value) in
-            switch field {
-            case 1: file.name = value
-            case 2: file.package = value
-            case 3: file.dependencies.append(value)
-            default: break
-            }
-        }
-        if hidden.contains(file.name) { return }
-        let place = files.count
-        files.append(file)
-        byName[file.name] = place
-        let scope = file.package
-        try Self.eachField(descriptor) { (field, value) throws(ByteReader.Failure) in
-            switch field {
-            case 4: try addMessage(value, in: scope, place, depth: 0)
-            case 5: try addEnum(value, in: scope, place)
-            case 6: try addNamed(value, in: scope, place, members: [2])
-            case 7: try addExtension(value, in: scope, place)
-            default: break
-            }
-        }
-    }
-
-    private mutating func addMessage(
-        _ message: Bytes, in scope: Bytes, _ file: Int, depth: Int
-    ) throws(ByteReader.Failure) {
+    private mutating func addMessage(_ message: ProtoFields, in scope: Bytes, _ file: Int, depth: Int) throws(ByteReader.Failure) {
         let name = try addNamed(message, in: scope, file, members: [2, 8])
         guard depth < Self.maxDepth else { return }
-        try Self.eachField(message) { (field, value) throws(ByteReader.Failure) in
-            switch field {
-            case 3: try addMessage(value, in: name, file, depth: depth + 1)
-            case 4: try addEnum(value, in: name, file)
-            case 6: try addExtension(value, in: name, file)
-            default: break
-            }
-        }
+        for inner in try message.eachNested(3) { try addMessage(inner, in: name, file, depth: depth + 1) }
+        for type in try message.eachNested(4) { try addEnum(type, in: name, file) }
+        for field in try message.eachNested(6) { try addExtension(field, in: name, file) }
     }
 
     /// An enum's values are named in the scope around it, as in C++.
-    private mutating func addEnum(_ value: Bytes, in scope: Bytes, _ file: Int) throws(ByteReader.Failure) {
-        try addNamed(value, in: scope, file, members: [])
-        try Self.eachField(value) { (field, member) throws(ByteReader.Failure) in
-            if field == 2 { try addNamed(member, in: scope, file, members: []) }
-        }
+    private mutating func addEnum(_ type: ProtoFields, in scope: Bytes, _ file: Int) throws(ByteReader.Failure) {
+        for declaration in try [type] + type.eachNested(2) { try addNamed(declaration, in: scope, file) }
     }
 
-    private mutating func addExtension(_ value: Bytes, in scope: Bytes, _ file: Int) throws(ByteReader.Failure) {
-        try addNamed(value, in: scope, file, members: [])
-        var type = Bytes()
-        var number: UInt64 = 0
-        var reader = ByteReader(value)
-        while !reader.isAtEnd {
-            let (field, wire) = try reader.readTag()
-            switch (field, wire) {
-            case (2, .lengthDelimited): type = try reader.readLengthDelimited()
-            case (3, .varint): number = try reader.readVarint()
-            default: try reader.skip(wire)
-            }
-        }
+    private mutating func addExtension(_ field: ProtoFields, in scope: Bytes, _ file: Int) throws(ByteReader.Failure) {
+        try addNamed(field, in: scope, file)
+        var type = field.bytes(2)
         // ".package.Message"
         if type.count > 1, type[0] == UInt8(ascii: ".") { type = type[1..<type.count] }
-        byExtension[Extension(type: type, number: number)] = file
+        byExtension[Extension(type: type, number: field.number(3))] = file
     }
 
     /// Adds a declaration, whose name is field 1 in all of them, and its members of the given fields. Its full name.
     @discardableResult
     private mutating func addNamed(
-        _ declaration: Bytes, in scope: Bytes, _ file: Int, members: [Int]
+        _ declaration: ProtoFields, in scope: Bytes, _ file: Int, members: [Int] = []
     ) throws(ByteReader.Failure) -> Bytes {
-        var name = Bytes()
-        try Self.eachField(declaration) { (field, value) in if field == 1 { name = value } }
-        let full = Self.join(scope, name)
-        bySymbol[full] = file
-        guard !members.isEmpty else { return full }
-        try Self.eachField(declaration) { (field, value) throws(ByteReader.Failure) in
-            if members.contains(field) { try addNamed(value, in: full, file, members: []) }
+        let name = scope.isEmpty ? declaration.bytes(1) : Bytes(joining: [scope, ".", declaration.bytes(1)])
+        bySymbol[name] = file
+        for field in members {
+            for member in try declaration.eachNested(field) { try addNamed(member, in: name, file) }
         }
-        return full
-    }
-
-    private static func join(_ scope: Bytes, _ name: Bytes) -> Bytes {
-        guard !scope.isEmpty else { return name }
-        var writer = ByteWriter(capacity: scope.count + 1 + name.count)
-        writer.write(scope)
-        writer.write(UInt8(ascii: "."))
-        writer.write(name)
-        return writer.finish()
-    }
-
-    /// Calls `body` with each length-delimited field.
-    private static func eachField(
-        _ message: Bytes, _ body: (Int, Bytes) throws(ByteReader.Failure) -> Void
-    ) throws(ByteReader.Failure) {
-        var reader = ByteReader(message)
-        while !reader.isAtEnd {
-            let (field, type) = try reader.readTag()
-            if type == .lengthDelimited {
-                try body(field, try reader.readLengthDelimited())
-            } else {
-                try reader.skip(type)
-            }
-        }
+        return name
     }
 }

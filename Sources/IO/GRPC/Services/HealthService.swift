@@ -105,27 +105,9 @@ public final class HealthService: @unchecked Sendable {
 
     /// HealthCheckRequest: the service's name, or nil when the message is malformed.
     private static func service(in request: Bytes) -> Bytes? {
-        var reader = ByteReader(request)
-        var service = Bytes()
-        do {
-            while !reader.isAtEnd {
-                let (field, type) = try reader.readTag()
-                switch (field, type) {
-                case (1, .lengthDelimited): service = try reader.readLengthDelimited()
-                default: try reader.skip(type)
-                }
-            }
-        } catch {
-            return nil
-        }
-        return service.isValidUTF8 ? service.compacted() : nil
+        guard let service = try? ProtoFields(decoding: request).bytes(1), service.isValidUTF8 else { return nil }
+        return service.compacted()
     }
 
-    private static func response(_ serving: Serving) -> Bytes {
-        guard serving != .unknown else { return Bytes() }
-        var writer = ByteWriter(capacity: 16)
-        writer.writeTag(field: 1, .varint)
-        writer.writeVarint(serving.rawValue)
-        return writer.finish()
-    }
+    private static func response(_ serving: Serving) -> Bytes { Bytes(message: serving == .unknown ? [] : [.number(1, serving.rawValue)]) }
 }

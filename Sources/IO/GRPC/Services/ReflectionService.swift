@@ -48,78 +48,45 @@ public final class ReflectionService: @unchecked Sendable {
     }
 
     private func response(to request: Bytes) throws(ByteReader.Failure) -> Bytes {
-        var host = Bytes()
-        var question: (field: Int, value: Bytes) = (0, Bytes())
-        var reader = ByteReader(request)
-        while !reader.isAtEnd {
-            let (field, type) = try reader.readTag()
-            guard type == .lengthDelimited else {
-                try reader.skip(type)
-                continue
-            }
-            let value = try reader.readLengthDelimited()
-            switch field {
-            case 1: host = value
-            // A oneof: the last one counts, and only that one may cost an answer.
-            case 3...7: question = (field, value)
-            default: break
-            }
-        }
-        let (field, body) = try answer(to: question.field, question.value)
-        var writer = ByteWriter(capacity: body.count + request.count + host.count + 32)
-        if !host.isEmpty { writer.write(field: Field.validHost, host) }
-        writer.write(field: Field.originalRequest, request)
-        writer.write(field: field, body)
-        return writer.finish()
+        let fields = try ProtoFields(decoding: request)
+        // A oneof: the last one counts, and only that one may cost an answer.
+        let question = fields.all.last { 3...7 ~= $0.field && $0.bytes != nil }?.field ?? 0
+        let host: [ProtoField] = fields.bytes(1).isEmpty ? [] : [.bytes(Field.validHost, fields.bytes(1))]
+        return Bytes(message: host + [.bytes(Field.originalRequest, request), try answer(to: question, fields.bytes(question))])
     }
 
-    private func answer(to field: Int, _ value: Bytes) throws(ByteReader.Failure) -> (Int, Bytes) {
+    private func answer(to field: Int, _ value: Bytes) throws(ByteReader.Failure) -> ProtoField {
         switch field {
         case 3: files(index.file(named: value), "file", value)
         case 4: files(index.file(declaring: value), "symbol", value)
-        case 5: try extensionFile(value)
+        case 5: extensionFile(try ProtoFields(decoding: value))
         case 6: extensionNumbers(of: value)
-        case 7: (Field.services, services())
+        case 7: services()
         default: error(.invalidArgument, "unsupported reflection request")
         }
     }
 
     /// FileDescriptorResponse: the file and all that it imports, as far as they are known.
-    private func files(_ file: Int?, _ kind: String, _ name: Bytes) -> (Int, Bytes) {
+    private func files(_ file: Int?, _ kind: String, _ name: Bytes) -> ProtoField {
         guard let file else { return error(.notFound, "unknown \(kind): \(name)") }
-        var writer = ByteWriter(capacity: 4096)
-        for descriptor in index.closure(of: file) { writer.write(field: 1, descriptor) }
-        return (Field.fileDescriptors, writer.finish())
+        return .message(Field.fileDescriptors, index.closure(of: file).map { .bytes(1, $0) })
     }
 
-    private func extensionFile(_ request: Bytes) throws(ByteReader.Failure) -> (Int, Bytes) {
-        var type = Bytes()
-        var number: UInt64 = 0
-        var reader = ByteReader(request)
-        while !reader.isAtEnd {
-            let (field, wire) = try reader.readTag()
-            switch (field, wire) {
-            case (1, .lengthDelimited): type = try reader.readLengthDelimited()
-            case (2, .varint): number = try reader.readVarint()
-            default: try reader.skip(wire)
-            }
-        }
-        return files(index.file(extending: type, number: number), "extension \(number) of", type)
+    private func extensionFile(_ request: ProtoFields) -> ProtoField {
+        files(index.file(extending: request.bytes(1), number: request.number(2)), "extension \(request.number(2)) of", request.bytes(1))
     }
 
     /// ExtensionNumberResponse.
-    private func extensionNumbers(of type: Bytes) -> (Int, Bytes) {
+    private func extensionNumbers(of type: Bytes) -> ProtoField {
         guard index.file(declaring: type) != nil else { return error(.notFound, "unknown type: \(type)") }
-        var writer = ByteWriter()
-        writer.write(field: 1, type)
         var numbers = ByteWriter()
         for number in index.extensionNumbers(of: type) { numbers.writeVarint(number) }
-        if numbers.count > 0 { writer.write(field: 2, numbers.finish()) }
-        return (Field.extensionNumbers, writer.finish())
+        let packed = numbers.finish()
+        return .message(Field.extensionNumbers, [.bytes(1, type)] + (packed.isEmpty ? [] : [.bytes(2, packed)]))
     }
 
     /// ListServiceResponse: the services that have methods here.
-    private func services() -> Bytes {
+    private func services() -> ProtoField {
         var names: [Bytes] = []
         for method in server.methods {
             // "/package.Service/Method"
@@ -128,30 +95,11 @@ public final class ReflectionService: @unchecked Sendable {
             let name = path[1..<end]
             if names.last != name { names.append(name) }
         }
-        var writer = ByteWriter(capacity: 256)
-        for name in names {
-            var service = ByteWriter()
-            service.write(field: 1, name)
-            writer.write(field: 1, service.finish())
-        }
-        return writer.finish()
+        return .message(Field.services, names.map { .message(1, [.bytes(1, $0)]) })
     }
 
     /// ErrorResponse.
-    private func error(_ code: StatusCode, _ message: String) -> (Int, Bytes) {
-        var writer = ByteWriter()
-        writer.writeTag(field: 1, .varint)
-        writer.writeVarint(UInt64(code.rawValue))
-        writer.write(field: 2, Bytes(utf8: message))
-        return (Field.error, writer.finish())
-    }
-}
-
-extension ByteWriter {
-    /// A length-delimited protobuf field.
-    mutating func write(field: Int, _ bytes: Bytes) {
-        writeTag(field: field, .lengthDelimited)
-        writeVarint(UInt64(bytes.count))
-        write(bytes)
+    private func error(_ code: StatusCode, _ message: String) -> ProtoField {
+        .message(Field.error, [.number(1, UInt64(code.rawValue)), .text(2, message)])
     }
 }

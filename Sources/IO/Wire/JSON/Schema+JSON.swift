@@ -29,25 +29,24 @@ extension Schema {
 
     private func write(_ value: JSONText, _ field: Field, to writer: inout ByteWriter) throws(Mismatch) {
         switch field.kind {
-        case .message(let type): write(try message(value, as: type), field, to: &writer)
+        case .message(let type): writer.write(field: .bytes(field.number, try message(value, as: type)))
         case .text:
             guard case .string(let text) = value else { throw Mismatch(message: "'\(field.name)' must be a string") }
-            write(Bytes(utf8: text), field, to: &writer)
+            writer.write(field: .text(field.number, text))
         case .bytes:
             guard case .string(let text) = value,
                 let bytes = Bytes(base64: text) ?? Bytes(base64: Self.standardBase64(text), mustBeCanonical: false)
             else {
                 throw Mismatch(message: "'\(field.name)' is not valid base64")
             }
-            write(bytes, field, to: &writer)
+            writer.write(field: .bytes(field.number, bytes))
         default:
             guard let number = number(value, field.kind) else {
                 // etcd 3.6 skips an unknown enum name as it does an unknown field.
                 if case .choice = field.kind, case .string = value { return }
                 throw Mismatch(message: "invalid value for '\(field.name)': \(value.text)")
             }
-            writer.writeTag(field: field.number, .varint)
-            writer.writeVarint(number)
+            writer.write(field: .number(field.number, number))
         }
     }
 
@@ -62,12 +61,6 @@ extension Schema {
             }
         }
         return String(decoding: digits + repeatElement(UInt8(ascii: "="), count: -digits.count & 3), as: UTF8.self)
-    }
-
-    private func write(_ bytes: Bytes, _ field: Field, to writer: inout ByteWriter) {
-        writer.writeTag(field: field.number, .lengthDelimited)
-        writer.writeVarint(UInt64(bytes.count))
-        writer.write(bytes)
     }
 
     /// What a number, a boolean or a choice is on the wire; nil when it is not one of its kind. Numbers may be strings.

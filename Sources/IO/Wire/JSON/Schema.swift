@@ -57,11 +57,13 @@ public struct Schema: Sendable {
 
     public static let etcd = Schema(files: "etcd/")
 
-    /// Of the files under `proto/` whose names begin like this.
+    /// Of the files under `proto/` whose names begin like this. The numbers of fields are those of google/protobuf/descriptor.proto.
     private init(files prefix: Bytes) {
         do {
-            try Self.fields(of: Wire.fileDescriptorSet) { (number, value, _) throws(ByteReader.Failure) in
-                if number == 1 { try addFile(value, prefix) }
+            for file in try ProtoFields(decoding: Wire.fileDescriptorSet).eachNested(1) where file.bytes(1).hasPrefix(prefix) {
+                for message in try file.eachNested(4) { try addMessage(message, in: file.text(2)) }
+                for choice in try file.eachNested(5) { try addChoice(choice, in: file.text(2)) }
+                for service in try file.eachNested(6) { try addService(service, in: file.text(2)) }
             }
         } catch {
             preconditionFailure("the descriptors that were built in cannot be read: \(error)")
@@ -81,56 +83,24 @@ public struct Schema: Sendable {
         return type
     }
 
-    // The numbers of fields are those of google/protobuf/descriptor.proto.
-
-    private mutating func addFile(_ file: Bytes, _ prefix: Bytes) throws(ByteReader.Failure) {
-        var package = ""
-        var isWanted = false
-        try Self.fields(of: file) { (number, value, _) in
-            if number == 1 { isWanted = value.hasPrefix(prefix) }
-            if number == 2 { package = value.text }
-        }
-        guard isWanted else { return }
-        try Self.fields(of: file) { (number, value, _) throws(ByteReader.Failure) in
-            switch number {
-            case 4: try addMessage(value, in: package)
-            case 5: try addChoice(value, in: package)
-            case 6: try addService(value, in: package)
-            default: break
-            }
-        }
-    }
-
-    private mutating func addMessage(_ message: Bytes, in scope: String) throws(ByteReader.Failure) {
-        let name = "\(scope).\(try Self.name(of: message))"
-        var fields: [Field] = []
-        try Self.fields(of: message) { (number, value, _) throws(ByteReader.Failure) in
-            switch number {
-            case 2: fields.append(try field(value))
-            case 3: try addMessage(value, in: name)
-            case 4: try addChoice(value, in: name)
-            default: break
-            }
-        }
+    private mutating func addMessage(_ message: ProtoFields, in scope: String) throws(ByteReader.Failure) {
+        let name = "\(scope).\(message.text(1))"
+        let fields = try message.eachNested(2).map { field($0) }
+        for inner in try message.eachNested(3) { try addMessage(inner, in: name) }
+        for choice in try message.eachNested(4) { try addChoice(choice, in: name) }
         for field in fields.drop(while: { !$0.isRepeated }).dropFirst() { field.followsList = true }
         messageType(name).fields = fields
     }
 
-    private mutating func field(_ descriptor: Bytes) throws(ByteReader.Failure) -> Field {
+    private mutating func field(_ descriptor: ProtoFields) -> Field {
         let field = Field()
-        var (type, typeName) = (0, "")
-        try Self.fields(of: descriptor) { (number, value, integer) in
-            switch number {
-            case 1: field.name = value.text
-            case 3: field.number = integer
-            case 4: field.isRepeated = integer == 3
-            case 5: type = integer
-            // ".package.Message"
-            case 6: typeName = String(value.text.dropFirst())
-            case 10: field.jsonName = value.text
-            default: break
-            }
-        }
+        field.name = descriptor.text(1)
+        field.number = Int(descriptor.number(3))
+        field.isRepeated = descriptor.number(4) == 3
+        field.jsonName = descriptor.text(10)
+        // ".package.Message"
+        let typeName = String(descriptor.text(6).dropFirst())
+        let type = descriptor.number(5)
         switch type {
         case 3: field.kind = .signed(bits: 64)
         case 4: field.kind = .unsigned(bits: 64)
@@ -146,59 +116,18 @@ public struct Schema: Sendable {
         return field
     }
 
-    private mutating func addChoice(_ choice: Bytes, in scope: String) throws(ByteReader.Failure) {
-        var values: [(name: String, number: Int)] = []
-        try Self.fields(of: choice) { (number, value, _) throws(ByteReader.Failure) in
-            guard number == 2 else { return }
-            values.append((try Self.name(of: value), 0))
-            try Self.fields(of: value) { (number, _, integer) in
-                if number == 2 { values[values.count - 1].number = integer }
-            }
-        }
-        choiceType("\(scope).\(try Self.name(of: choice))").values = values
+    private mutating func addChoice(_ choice: ProtoFields, in scope: String) throws(ByteReader.Failure) {
+        choiceType("\(scope).\(choice.text(1))").values = try choice.eachNested(2).map { ($0.text(1), Int($0.signed(2))) }
     }
 
-    private mutating func addService(_ service: Bytes, in scope: String) throws(ByteReader.Failure) {
-        let name = try Self.name(of: service)
-        try Self.fields(of: service) { (number, method, _) throws(ByteReader.Failure) in
-            guard number == 2 else { return }
+    private mutating func addService(_ service: ProtoFields, in scope: String) throws(ByteReader.Failure) {
+        for method in try service.eachNested(2) {
             var call = Call()
-            try Self.fields(of: method) { (number, value, integer) in
-                switch number {
-                case 2: call.request = messageType(String(value.text.dropFirst()))
-                case 3: call.answer = messageType(String(value.text.dropFirst()))
-                case 5: call.asksInStream = integer != 0
-                case 6: call.answersInStream = integer != 0
-                default: break
-                }
-            }
-            calls["/\(scope).\(name)/\(try Self.name(of: method))"] = call
+            call.request = messageType(String(method.text(2).dropFirst()))
+            call.answer = messageType(String(method.text(3).dropFirst()))
+            call.asksInStream = method.flag(5)
+            call.answersInStream = method.flag(6)
+            calls["/\(scope).\(service.text(1))/\(method.text(1))"] = call
         }
     }
-
-    private static func name(of descriptor: Bytes) throws(ByteReader.Failure) -> String {
-        var name = ""
-        try fields(of: descriptor) { (number, value, _) in if number == 1 { name = value.text } }
-        return name
-    }
-
-    /// Calls `body` with each field's number and its content: bytes, or an integer.
-    private static func fields(
-        of message: Bytes, _ body: (Int, Bytes, Int) throws(ByteReader.Failure) -> Void
-    ) throws(ByteReader.Failure) {
-        var reader = ByteReader(message)
-        while !reader.isAtEnd {
-            let (number, type) = try reader.readTag()
-            switch type {
-            case .lengthDelimited: try body(number, try reader.readLengthDelimited(), 0)
-            case .varint: try body(number, Bytes(), Int(truncatingIfNeeded: try reader.readVarint()))
-            case .fixed32, .fixed64: try reader.skip(type)
-            }
-        }
-    }
-}
-
-extension Bytes {
-    /// For what is known to be UTF-8.
-    fileprivate var text: String { withUnsafeBytes { String(decoding: $0, as: UTF8.self) } }
 }

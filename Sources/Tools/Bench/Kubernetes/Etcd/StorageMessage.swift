@@ -13,11 +13,8 @@ extension StorageMessage {
         self.init()
         var reader = ByteReader(bytes)
         while !reader.isAtEnd {
-            switch try reader.readTag() {
-            case (let field, .varint): try set(field, try reader.readVarint(), Bytes())
-            case (let field, .lengthDelimited): try set(field, 0, try reader.readLengthDelimited())
-            case (_, let type): try reader.skip(type)
-            }
+            let (field, number, bytes) = try reader.readField()
+            try set(field, number, bytes ?? Bytes())
         }
     }
 }

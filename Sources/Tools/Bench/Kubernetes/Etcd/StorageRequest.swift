@@ -54,70 +54,29 @@ struct StorageRequest {
 
     /// With progress notifications and previous values.
     static func watch(_ folder: Bytes, from revision: UInt64) -> Self {
-        let creation: [Field] = [.bytes(1, folder), .bytes(2, end(of: folder)), .number(3, revision), .number(4, 1), .number(6, 1)]
+        let creation: [ProtoField] = [.bytes(1, folder), .bytes(2, end(of: folder)), .number(3, revision), .number(4, 1), .number(6, 1)]
         return Self(path: "/etcdserverpb.Watch/Watch", message: encode(.message(1, creation)))
     }
 
     static func authenticate(_ login: EtcdLogin) -> Self {
-        let message = encode(.bytes(1, Bytes(utf8: login.user)), .bytes(2, Bytes(utf8: login.password)))
+        let message = encode(.text(1, login.user), .text(2, login.password))
         return Self(path: "/etcdserverpb.Auth/Authenticate", message: message)
     }
 
     /// The first key after a prefix that ends with a slash.
     static func end(of folder: Bytes) -> Bytes { Bytes(folder.array.dropLast() + [UInt8(ascii: "/") + 1]) }
 
-    private static func put(_ key: Bytes, _ value: Bytes, lease: UInt64) -> Field {
+    private static func put(_ key: Bytes, _ value: Bytes, lease: UInt64) -> ProtoField {
         .message(2, [.bytes(1, key), .bytes(2, value), .number(3, lease)])
     }
 
-    private static func transaction(_ changes: [Field], if key: Bytes, wasModified revision: UInt64) -> Self {
+    private static func transaction(_ changes: [ProtoField], if key: Bytes, wasModified revision: UInt64) -> Self {
         let modRevisionTarget: UInt64 = 2
-        var fields = [Field.message(1, [.number(2, modRevisionTarget), .bytes(3, key), .number(6, revision)])]
+        var fields = [ProtoField.message(1, [.number(2, modRevisionTarget), .bytes(3, key), .number(6, revision)])]
         for change in changes { fields.append(.message(2, [change])) }
         fields.append(.message(3, [.message(1, [.bytes(1, key)])]))
-        return Self(path: transactionPath, message: encode(fields))
+        return Self(path: transactionPath, message: Bytes(message: fields))
     }
 
-    private static func encode(_ fields: Field...) -> Bytes { encode(fields) }
-
-    private static func encode(_ fields: [Field]) -> Bytes {
-        // The writer reserves the longest varint before it writes one.
-        var writer = ByteWriter(capacity: Field.size(of: fields) + 10)
-        for field in fields { field.write(to: &writer) }
-        return writer.finish()
-    }
-}
-
-/// A protobuf field whose number is below 16.
-private enum Field {
-    case number(Int, UInt64)
-    case bytes(Int, Bytes)
-    case message(Int, [Field])
-
-    static func size(of fields: [Field]) -> Int {
-        func delimited(_ length: Int) -> Int { 1 + varintLength(UInt64(length)) + length }
-        return fields.reduce(0) { total, field in
-            switch field {
-            case .number(_, let number): total + 1 + varintLength(number)
-            case .bytes(_, let bytes): total + delimited(bytes.count)
-            case .message(_, let fields): total + delimited(size(of: fields))
-            }
-        }
-    }
-
-    func write(to writer: inout ByteWriter) {
-        switch self {
-        case .number(let field, let number):
-            writer.writeTag(field: field, .varint)
-            writer.writeVarint(number)
-        case .bytes(let field, let bytes):
-            writer.writeTag(field: field, .lengthDelimited)
-            writer.writeVarint(UInt64(bytes.count))
-            writer.write(bytes)
-        case .message(let field, let fields):
-            writer.writeTag(field: field, .lengthDelimited)
-            writer.writeVarint(UInt64(Self.size(of: fields)))
-            for field in fields { field.write(to: &writer) }
-        }
-    }
+    private static func encode(_ fields: ProtoField...) -> Bytes { Bytes(message: fields) }
 }
