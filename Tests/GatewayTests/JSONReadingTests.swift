@@ -18,7 +18,7 @@ import Testing
         #"{"a":1,"a":2}"#, #"[{"b":[{"a":1,"a":2}]}]"#, #"{"a":{"x":[1,{"a":1}]},"a":1}"#, #"{"\u0061":1,"a":2}"#, #"{"a":"\"","a":2}"#,
     ])
     func `a repeated name is refused however it is written`(text: String) {
-        #expect(failure(text)?.what == "'a' occurs twice in one object")
+        #expect(failure(text)?.what == "duplicate field 'a'")
     }
 
     @Test(arguments: [#"{"a":{"a":{"a":"a"}},"b":["a","a"]}"#, #"[{"a":1},{"a":1}]"#, #"{"a":"\",\"a\":1"}"#, #"{"a\\":1,"a":2}"#])

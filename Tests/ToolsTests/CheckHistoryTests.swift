@@ -47,7 +47,7 @@ struct CheckHistoryTests {
                 #"{"process":1,"op":"get","key":"k","arg":null,"out":"a","start":1,"end":4,"ok":true}"#,
                 "process 1 begins it before its last one ended"
             ),
-            (#"{"process":3,"#, "expected a field name at byte 13"),
+            (#"{"process":3,"#, "expected a field name in double quotes, found the end of the input at byte 13"),
         ])
     func unclear(line: String, what: String) throws {
         let printed = try check([Self.set, line])

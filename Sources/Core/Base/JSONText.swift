@@ -11,45 +11,46 @@ public enum JSONText: Sendable {
 
     /// On one line, without blanks.
     public var text: String {
-        var result = ""
-        write(to: &result)
-        return result
+        var writer = ByteWriter(capacity: 256)
+        write(into: &writer)
+        return writer.withUnsafeBytes { String(decoding: $0, as: UTF8.self) }
     }
 
-    private func write(to out: inout String) {
+    private func write(into writer: inout ByteWriter) {
         switch self {
-        case .null: out += "null"
-        case .bool(let value): out += value ? "true" : "false"
-        case .integer(let value): out += "\(value)"
-        case .unsigned(let value): out += "\(value)"
-        case .number(let value): out += value.isFinite ? "\(value)" : "null"
-        case .string(let value): Self.write(value, to: &out)
+        case .null: writer.write(utf8: "null")
+        case .bool(let value): writer.write(utf8: value.description)
+        case .integer(let value): writer.write(utf8: value.description)
+        case .unsigned(let value): writer.write(utf8: value.description)
+        case .number(let value): writer.write(utf8: value.isFinite ? value.description : "null")
+        case .string(let value): Self.write(string: value, into: &writer)
         case .array(let values):
-            out += "["
+            writer.write(UInt8(ascii: "["))
             for (place, value) in values.enumerated() {
-                if place > 0 { out += "," }
-                value.write(to: &out)
+                if place > 0 { writer.write(UInt8(ascii: ",")) }
+                value.write(into: &writer)
             }
-            out += "]"
+            writer.write(UInt8(ascii: "]"))
         case .object(let members):
-            out += "{"
+            writer.write(UInt8(ascii: "{"))
             for (place, (name, value)) in members.enumerated() {
-                if place > 0 { out += "," }
-                Self.write(name, to: &out)
-                out += ":"
-                value.write(to: &out)
+                Self.write(name: name, isFirst: place == 0, into: &writer)
+                value.write(into: &writer)
             }
-            out += "}"
+            writer.write(UInt8(ascii: "}"))
         }
     }
 
-    private static func write(_ text: String, to out: inout String) {
-        out += "\""
-        defer { out += "\"" }
-        guard text.utf8.contains(where: { $0 < 0x20 || $0 == 0x22 || $0 == 0x5c || $0 == 0x7f }) else { return out += text }
-        for scalar in text.unicodeScalars {
-            if scalar.isASCII, let escape = escapes[Int(scalar.value)] { out += escape } else { out.unicodeScalars.append(scalar) }
-        }
+    /// Writes all that precedes a member's value.
+    public static func write(name: String, isFirst: Bool, into writer: inout ByteWriter) {
+        if !isFirst { writer.write(UInt8(ascii: ",")) }
+        write(string: name, into: &writer)
+        writer.write(UInt8(ascii: ":"))
+    }
+
+    private static func write(string: String, into writer: inout ByteWriter) {
+        var string = string
+        string.withUTF8 { write(string: UnsafeRawBufferPointer($0).bytes, into: &writer) }
     }
 
     /// Writes valid UTF-8 as a JSON string. It makes no `String`: a list may have a million items.
@@ -75,19 +76,16 @@ public enum JSONText: Sendable {
 
     /// By byte: what stands for it, first byte lowest.
     private static let forms: [(word: UInt64, count: Int)] = (0...UInt8.max).map { byte in
-        let form = escapes[Int(byte)].map { Array($0.utf8) } ?? [byte]
+        let escape: String? =
+            switch UnicodeScalar(byte) {
+            case "\"": "\\\""
+            case "\\": "\\\\"
+            case "\n": "\\n"
+            case "\r": "\\r"
+            case "\t": "\\t"
+            default: byte < 0x20 || byte == 0x7f ? "\\u00\(byte >> 4)\(String(byte & 15, radix: 16))" : nil
+            }
+        let form = escape.map { Array($0.utf8) } ?? [byte]
         return (form.reversed().reduce(0) { $0 << 8 | UInt64($1) }, form.count)
-    }
-
-    /// By byte; nil for those that stand for themselves.
-    private static let escapes: [String?] = (0...UInt8.max).map { byte in
-        switch UnicodeScalar(byte) {
-        case "\"": "\\\""
-        case "\\": "\\\\"
-        case "\n": "\\n"
-        case "\r": "\\r"
-        case "\t": "\\t"
-        default: byte < 0x20 || byte == 0x7f ? "\\u00\(byte >> 4)\(String(byte & 15, radix: 16))" : nil
-        }
     }
 }

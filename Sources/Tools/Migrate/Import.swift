@@ -13,12 +13,12 @@ struct ImportArguments: ParsableCommand {
         commandName: "swiftwater import",
         abstract: "Load keys from a JSON export, or create a cluster from etcd.",
         discussion: """
-            --file loads keys into a running cluster. It reads the output of swiftwater export, etcdctl get -w json and consul kv \
-            export. The whole file is validated first: a malformed file is reported by line, with exit status 65, and nothing is \
-            written. Piped input is buffered in $TMPDIR (default: /var/tmp).
+            --file loads keys into a running cluster. It reads the output of swiftwater export, swiftwater get --prefix -w json, \
+            etcdctl get -w json and consul kv export. The whole file is validated first: a malformed file is reported by line, with \
+            exit status 65, and nothing is written. Piped input is buffered in $TMPDIR (default: /var/tmp).
 
             Existing keys are overwritten, and the last record for a key wins. Leases are not imported, so a file with leased keys \
-            needs --leased skip to omit them, or --leased keep to make them permanent. A listing from etcdctl's --keys-only or --limit, \
+            needs --leased skip to omit them, or --leased keep to make them permanent. A listing made with --keys-only or --limit, \
             or one with Consul's flags, needs --accept-loss. The import is not atomic; if it fails, it lists the records that were written.
 
             --from-etcd creates the data directory of a new cluster's first member, like swiftwater restore. SOURCE is a running etcd \

@@ -105,7 +105,7 @@ def test_names_that_occur_twice_are_refused(member):
                        ("kv/transact", '{"operations":[{"ping":{},"ping":{}}]}')]:
         answer = member.raw("POST", f"/v1/{name}", body.encode())
         equal((body, answer.status_code), (body, 400))
-        true("occurs twice" in answer.text, answer.text)
+        true("duplicate field" in answer.text, answer.text)
     for body in [b'{"type":"PUT","value":["a"],"value":["b"]}', '{"type":"PUT","value":["a"]}'.encode("utf-16")]:
         answer = member.raw("POST", f"/keys/{member.key()}", body)
         equal((answer.status_code, answer.text), (400, "The request is not valid"))

@@ -74,6 +74,36 @@ def test_mixed_keys_survive_a_round_trip(cluster, tmp_path):
     assert run(cluster, "get", "--raw", "a" * 65_536).stdout == random.Random(1).randbytes(3 << 19)
 
 
+def listing(cluster, *words):
+    return run(cluster, "get", "--prefix", *words, "-w", "json").stdout
+
+
+def test_our_own_listing_survives_a_round_trip(cluster):
+    load(cluster, lines(mixed()))
+    before, content = run(cluster, "export").stdout, listing(cluster, "a") + listing(cluster, "missing") + listing(cluster, "k/")
+    cluster.cli("del", "--prefix", "a")
+    cluster.cli("--timeout", "60s", "del", "--prefix", "k/")
+    assert load(cluster, content).stdout == f"imported {KEYS + 1:,} keys\n".encode()
+    assert run(cluster, "export").stdout == before
+    assert b"warning: the input is empty" in load(cluster, listing(cluster, "missing")).stderr
+
+
+def test_our_own_listing_is_refused_if_it_lacks_data(cluster):
+    records = numbered(3, "precious")
+    load(cluster, lines(records))
+    cluster.cli("set", "--ttl", "1h", "leased", "v")
+    cut = listing(cluster, "k", "--limit", "2")
+    assert len(json.loads(cut)["entries"]) == 2
+    assert b"--limit" in load(cluster, cut, status=65).stderr
+    assert b"--keys-only" in load(cluster, listing(cluster, "k", "--keys-only"), status=65).stderr
+    assert b"the end of the input" in load(cluster, listing(cluster, "k").partition(b"]")[0], status=65).stderr
+    assert b"--leased skip" in load(cluster, listing(cluster, "leased"), status=64).stderr
+    assert load(cluster, listing(cluster, "k", "--limit", "3")).stdout == b"imported 3 keys\n"
+    assert exported(cluster, "k") == records
+    load(cluster, listing(cluster, "k", "--keys-only"), "--accept-loss")
+    assert exported(cluster, "k") == numbered(3, "")
+
+
 def test_every_format_and_encoding_gives_the_same_keys(cluster):
     pairs = [("a/é😀", b"test"), ("b", b"\0\xff"), ("c/", b"")]
     expected = [record(*pair) for pair in pairs]
@@ -82,7 +112,7 @@ def test_every_format_and_encoding_gives_the_same_keys(cluster):
     consul = [{"key": key, "flags": 0, "value": b64(value)} for key, value in pairs]
     windows = "\r\n\r\n".join(json.dumps(each, ensure_ascii=False) for each in expected)
     files = [json.dumps(document, indent=indent).encode() for document in (etcd, consul) for indent in (None, "\t")]
-    files += [windows.encode(encoding) for encoding in ("utf-8-sig", "utf-16", "utf-16-be")]
+    files += [f"\ufeff{windows}".encode(encoding) for encoding in ("utf-8", "utf-16-le", "utf-16-be")]
     for content in [*files, lines(kvs), lines([{"key": "a/é😀", "value": "test"}, *expected[1:]])]:
         load(cluster, content)
         assert exported(cluster) == expected, content

@@ -149,10 +149,10 @@ def test_long_names_and_runs_of_combining_marks_are_refused_at_once(cluster, sto
         for method, request in [("RemoveServer", name), ("TransferLeadership", name), ("AddServer", address)]:
             refused = store.channel.unary_unary(f"/swiftwater.v1.Cluster/{method}").future(request, timeout=60)
             equal(refused.code(), grpc.StatusCode.INVALID_ARGUMENT)
-        for body in [{marks: 1}, {"key": "k", "consistency": marks}]:
+        for body, limit in [({marks: 1}, "more than 256 bytes"), ({"key": "k", "consistency": marks}, "combining marks")]:
             for escapes in (False, True):
                 answer = client.post("/v1/kv/get", content=json.dumps(body, ensure_ascii=escapes))
-                true(answer.status_code == 400 and "combining marks" in answer.text, answer.text[:200])
+                true(answer.status_code == 400 and limit in answer.text, answer.text[:200])
         for header in ("Connection", "Origin", "Cookie"):
             answer = client.get("/version", headers={header: marks[:7_000].encode()})
             true(answer.status_code == 400 and "ASCII" in answer.text, answer.text[:200])

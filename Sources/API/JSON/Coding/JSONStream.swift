@@ -33,10 +33,7 @@ struct JSONStream {
             switch step {
             case .value(let value): begin(value, &text)
             case .punctuation(let marks): text.write(utf8: marks)
-            case .name(var name, let isFirst):
-                if !isFirst { text.write(UInt8(ascii: ",")) }
-                name.withUTF8 { JSONText.write(string: UnsafeRawBufferPointer($0).bytes, into: &text) }
-                text.write(UInt8(ascii: ":"))
+            case .name(let name, let isFirst): JSONText.write(name: name, isFirst: isFirst, into: &text)
             case .items(let items, let isFirst):
                 guard let item = items.next() else { continue }
                 if !isFirst { text.write(UInt8(ascii: ",")) }

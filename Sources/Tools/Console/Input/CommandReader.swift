@@ -16,21 +16,16 @@ package struct CommandReader {
         lineNumber = startOfLatest
         guard case .line(var text) = first else { return first }
         while let start = ShellWords.startOfOpenJSON(in: text) {
-            var json = JSONExtent()
-            json.read(text[start...])
-            while json.state == .open {
-                let input = read(isContinuation: true)
-                if input == .interrupted { return input }
-                if case .line(let more) = input, text.count < maxInputBytes {
-                    json.read(more[...])
-                    if json.state != .notJSON {
-                        text += [10] + more
-                        continue
-                    }
-                }
-                lookahead = input
-                return .line(text)
+            // A line joins the command once it is known to continue the value.
+            let json = JSONExtent(text[start...]) {
+                if case .line(let more)? = lookahead { text += [10] + more }
+                lookahead = read(isContinuation: true)
+                guard case .line(let more)? = lookahead, text.count < maxInputBytes else { return nil }
+                return more
             }
+            if lookahead == .interrupted { return lookahead.take()! }
+            guard json.state == .closed, case .line(let more)? = lookahead.take() else { break }
+            text += [10] + more
         }
         return .line(text)
     }

@@ -151,11 +151,10 @@ package struct ShellWords {
 
     /// False for an ordinary word that starts with a bracket, such as `{user}:1` or `[::1]:7401`.
     private mutating func readJSON() throws(Failure) -> Bool {
-        var json = JSONExtent()
-        json.read(line[offset...])
+        let json = JSONExtent(line[offset...])
         if json.state == .open { throw .openJSON(column: offset + 1) }
         let text = line[offset..<offset + json.length]
-        let isMeantAsJSON = text.contains(UInt8(ascii: "\"")) || text.contains(10)
+        let isMeantAsJSON = line[offset...].prefix(json.length + 1).contains(UInt8(ascii: "\"")) || text.contains(10)
         guard json.state == .closed, endsWord(at: text.endIndex), isMeantAsJSON || text.contains(UInt8(ascii: ",")) else {
             if isMeantAsJSON { throw .malformedJSON(column: offset + 1) }
             return false

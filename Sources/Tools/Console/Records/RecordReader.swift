@@ -16,7 +16,13 @@ package struct ImportRecord: Sendable {
     static func location(line: Int, number: Int) -> String { "line \(line)" + (line == number ? "" : " (record \(number))") }
 }
 
-/// Reads the output of `swiftwater export`, `etcdctl get -w json` and `consul kv export`.
+/// A problem with the content of an import file.
+private struct MalformedInput: Error {
+    var line: Int
+    var problem: String
+}
+
+/// Reads the output of `swiftwater export`, of `get --prefix -w json` from us or from etcdctl, and of `consul kv export`.
 ///
 /// A record's fields identify its format. Whether a string is base64 is never guessed from its content.
 package final class RecordReader {
@@ -32,7 +38,10 @@ package final class RecordReader {
         var isLeased = false
     }
 
-    private let json: JSONScanner
+    /// Room for the largest possible value, 15 MiB, in base64.
+    private static let maxValueBytes = 32 << 20
+
+    private var json: JSONReader
     private let each: (ImportRecord) throws -> Void
     private var count = 0
     private var withoutValue = 0
@@ -40,73 +49,115 @@ package final class RecordReader {
     private var isPartial = false
     private var hasKeysOnlyListing = false
 
-    private init(_ file: ImportFile, _ each: @escaping (ImportRecord) throws -> Void) {
-        (json, self.each) = (JSONScanner(file), each)
+    private init(_ json: JSONReader, _ each: @escaping (ImportRecord) throws -> Void) {
+        self.json = json
+        self.each = each
     }
 
     /// Reads the whole file from its start, and returns what an import of it would lose.
     package static func read(_ file: ImportFile, _ each: @escaping (ImportRecord) throws(Failure) -> Void) throws(Failure) -> [String] {
         try file.rewind()
-        let reader = RecordReader(file, each)
-        do {
-            while try reader.json.hasDocument() { try reader.document() }
-        } catch let error as MalformedInput {
-            let location = ImportRecord.location(line: error.line, number: reader.count + 1)
-            throw Failure("\(file.name), \(location): \(error.problem.abridged)", code: .damaged)
-        } catch {
-            throw error as? Failure ?? Failure("\(error)")
+        var readFailure: Failure?
+        let json = JSONReader(maxTokenBytes: maxValueBytes) {
+            do throws(Failure) { if readFailure == nil { return Bytes(try file.nextChunk()) } } catch { readFailure = error }
+            return Bytes()
         }
+        let reader = RecordReader(json, each)
+        do {
+            while reader.json.peek() != nil { try reader.document() }
+        } catch {
+            guard let malformed = reader.located(error) else { throw error as? Failure ?? Failure("\(error)") }
+            let location = ImportRecord.location(line: malformed.line, number: reader.count + 1)
+            throw readFailure ?? Failure("\(file.name), \(location): \(malformed.problem.abridged)", code: .damaged)
+        }
+        if let readFailure { throw readFailure }
         return reader.losses
+    }
+
+    /// Nil for an error that is not about the content.
+    private func located(_ error: any Error) -> MalformedInput? {
+        error as? MalformedInput ?? (error as? JSONText.Failure).map { malformed($0.what) }
+    }
+
+    private func malformed(_ problem: String) -> MalformedInput { MalformedInput(line: json.line, problem: problem) }
+
+    /// `field` must consume the value.
+    private func object(_ field: (String) throws -> Void) throws {
+        try json.open("{")
+        var names: [String] = []
+        while let name = try json.nextName(after: names) {
+            names.append(name)
+            try field(name)
+        }
+    }
+
+    /// `element` must consume one value.
+    private func array(_ element: () throws -> Void) throws {
+        try json.open("[")
+        while try json.hasItem(before: "]") { try element() }
+    }
+
+    /// Whether a scalar differs from its default. Some tools quote 64-bit numbers.
+    private func isSet() throws -> Bool {
+        let text = try json.peek() == "\"" ? json.readString() : json.readLiteral()
+        return !["0", "", "null", "false"].contains(text) && Double(text) != 0
     }
 
     private var losses: [String] {
         let isKeysOnly = hasKeysOnlyListing || count > 0 && withoutValue == count
         return [
-            isPartial ? "the listing is incomplete: etcdctl was run with --limit" : nil,
-            isKeysOnly ? "the listing has no values, as after etcdctl get --keys-only, so its keys would be emptied" : nil,
+            isPartial ? "the listing is incomplete: --limit cut it short" : nil,
+            isKeysOnly ? "the listing has no values, as after get --keys-only, so its keys would be emptied" : nil,
             withFlags > 0 ? "Consul's flags cannot be imported, and are set on \(countedKeys(withFlags))" : nil,
         ].compactMap { $0 }
     }
 
     private func document() throws {
-        if try json.peek() == "[" { return try json.array { try record(nil) } }
+        if json.peek() == "[" { return try array { try record(nil) } }
         let line = json.line
         var fields = Fields(format: .native)
-        var isEtcdResponse = false
+        var isListing = false
         var firstFieldLine: Int?
         do {
-            try json.object { name in
+            try object { name in
                 firstFieldLine = firstFieldLine ?? json.line
-                guard ["header", "kvs", "more", "count"].contains(name) else { return try read(name, into: &fields) }
-                isEtcdResponse = true
-                try readEtcdResponse(name)
+                guard ["header", "kvs", "entries", "keys", "more", "count"].contains(name) else { return try read(name, into: &fields) }
+                isListing = true
+                try readListing(name)
             }
-        } catch let error as MalformedInput where error.line > line && !isEtcdResponse && firstFieldLine ?? line == line {
+        } catch {
+            let isOneLine = !isListing && firstFieldLine ?? line == line
+            guard isOneLine, let malformed = located(error), malformed.line > line else { throw error }
             // The parser only notices a truncated line on the following one.
-            throw MalformedInput(line: line, problem: "incomplete record (\(error.problem))")
+            throw MalformedInput(line: line, problem: "incomplete record (\(malformed.problem))")
         }
-        if !isEtcdResponse || fields.key != nil { try finish(fields, line: line) }
+        if !isListing || fields.key != nil { try finish(fields, line: line) }
     }
 
-    private func readEtcdResponse(_ name: String) throws {
+    private func readListing(_ name: String) throws {
         switch name {
-        case "header": try json.object { _ in _ = try json.literal() }
+        case "entries": try array { try record(.native) }
+        case "keys":
+            try array {
+                hasKeysOnlyListing = true
+                try finish(Fields(key: try bytes(), value: .data(Bytes())), line: json.line)
+            }
         case "kvs":
             let before = (count: count, withoutValue: withoutValue)
-            try json.array { try record(.etcd) }
+            try array { try record(.etcd) }
             // A file may have several listings. Among those, a single key without a value is no sign of --keys-only.
             let listed = count - before.count
             if listed > 1, withoutValue - before.withoutValue == listed { hasKeysOnlyListing = true }
-        case "more": if try json.literal() == "true" { isPartial = true }
-        default: _ = try json.literal()
+        case "more": if try isSet() { isPartial = true }
+        default: try json.skipValue()
         }
     }
 
     private func record(_ format: Format?) throws {
-        _ = try json.peek()
+        _ = json.peek()
         let line = json.line
         var fields = Fields(format: format)
-        try json.object { try read($0, into: &fields) }
+        try object { try read($0, into: &fields) }
         try finish(fields, line: line)
     }
 
@@ -114,28 +165,28 @@ package final class RecordReader {
         switch name {
         case "key": fields.key = try bytes()
         case "value":
-            switch try json.peek() {
-            case "\"": fields.text = try json.string()
+            switch json.peek() {
+            case "\"": fields.text = try json.readUTF8()
             case "{": fields.value = try value()
             case "[": fields.value = try list()
-            case "n": _ = try json.literal()
-            default: throw try json.expected(#"a string, {"data": …} or {"list": […]} as the value"#)
+            case "n": _ = try json.readLiteral()
+            default: throw json.expected(#"a string, {"data": …} or {"list": […]} as the value"#)
             }
-        case "lease": fields.isLeased = !["0", "", "null"].contains(try json.literal())
+        case "lease": fields.isLeased = try isSet()
         case "create_revision", "mod_revision":
             fields.format = .etcd
-            _ = try json.literal()
+            _ = try isSet()
         case "flags":
             fields.format = .consul
-            if try json.literal() != "0" { withFlags += 1 }
-        case "created", "modified", "revision", "version", "namespace", "partition": _ = try json.literal()
-        case "error": throw json.malformed("the export that wrote this file failed; export again")
+            if try isSet() { withFlags += 1 }
+        case "created", "modified", "revision", "version", "namespace", "partition": _ = try isSet()
+        case "error": throw malformed("the export that wrote this file failed; export again")
         default: throw unknown(name, expected: #""key" and "value""#)
         }
     }
 
     private func unknown(_ name: String, expected: String) -> MalformedInput {
-        json.malformed("unknown field \(Quoting.quoted(Bytes(utf8: name))); expected \(expected)")
+        malformed("unknown field \(Quoting.quoted(Bytes(utf8: name))); expected \(expected)")
     }
 
     private func finish(_ fields: Fields, line: Int) throws {
@@ -162,24 +213,24 @@ package final class RecordReader {
 
     private func value() throws -> Value {
         var values: [Value] = []
-        try json.object { name in
+        try object { name in
             switch name {
             case "data": values.append(.data(try bytes()))
-            case "base64": values.append(.data(try decode(try json.string(), line: json.line)))
+            case "base64": values.append(.data(try decode(try json.readUTF8(), line: json.line)))
             case "list": values.append(try list())
             default: throw unknown(name, expected: #""data" or "list""#)
             }
         }
-        guard values.count == 1 else { throw json.malformed(#"a value must have either "data" or "list""#) }
+        guard values.count == 1 else { throw malformed(#"a value must have either "data" or "list""#) }
         return values[0]
     }
 
     private func list() throws -> Value {
         var items = ItemList()
-        try json.array {
-            items.append(try json.string())
-            guard items.packed.count <= JSONScanner.maxStringBytes else {
-                throw json.malformed("a list exceeds the limit of \(JSONScanner.maxStringBytes >> 20) MiB")
+        try array {
+            items.append(try json.readUTF8())
+            guard items.packed.count <= Self.maxValueBytes else {
+                throw malformed("a list exceeds the limit of \(Self.maxValueBytes >> 20) MiB")
             }
         }
         return .list(items)
@@ -187,13 +238,13 @@ package final class RecordReader {
 
     /// A string, or `{"base64": "…"}`.
     private func bytes() throws -> Bytes {
-        guard try json.peek() == "{" else { return try json.string() }
+        guard json.peek() == "{" else { return try json.readUTF8() }
         var text: Bytes?
-        try json.object { name in
+        try object { name in
             guard name == "base64" else { throw unknown(name, expected: #""base64""#) }
-            text = try json.string()
+            text = try json.readUTF8()
         }
-        guard let text else { throw json.malformed(#"missing field "base64""#) }
+        guard let text else { throw malformed(#"missing field "base64""#) }
         return try decode(text, line: json.line)
     }
 

@@ -28,7 +28,7 @@ struct KubernetesObject: Sendable {
     init?(_ value: Value?) {
         guard case .data(let data)? = value else { return nil }
         if data.hasPrefix(Self.magic) {
-            do { try read(protobuf: data[Self.magic.count..<data.count]) } catch { return nil }
+            do { try read(protobuf: data) } catch { return nil }
         } else {
             read(json: data)
         }
@@ -41,97 +41,54 @@ struct KubernetesObject: Sendable {
     /// A service's cluster IPs and node ports, by the field numbers of `core.v1.ServiceSpec`. Nil for a value that cannot be read.
     static func addresses(ofService value: Value?) -> [String]? {
         guard case .data(let data)? = value, KubernetesObject(value) != nil else { return nil }
-        let (hosts, ports): ([Bytes], [UInt64])
+        let hosts: [Bytes]
+        let ports: [UInt64]
         if data.hasPrefix(magic) {
-            do throws(ByteReader.Failure) {
-                let spec = try fields(fields(fields(data[magic.count..<data.count])[2]?.last)[2]?.last)
-                var numbers = spec[12] ?? []
-                for port in spec[1] ?? [] { numbers += try fields(port)[5] ?? [] }
-                (hosts, ports) = (
-                    (spec[3] ?? []) + (spec[18] ?? []), numbers.map { $0.array.reversed().reduce(0) { $0 << 7 | UInt64($1 & 0x7f) } }
-                )
-            } catch {
-                return nil
-            }
+            guard let spec = try? body(of: data).nested(2), let listed = try? spec.eachNested(1) else { return nil }
+            hosts = spec.repeated(3) + spec.repeated(18)
+            ports = [spec.number(12)] + listed.map { $0.number(5) }
         } else {
-            let spec = items(of: member("spec", of: items(of: data)))
-            let numbers =
-                items(of: member("ports", of: spec)).map { member("nodePort", of: items(of: $0)) } + [
-                    member("healthCheckNodePort", of: spec)
-                ]
-            hosts = ([member("clusterIP", of: spec)] + items(of: member("clusterIPs", of: spec))).compactMap(text)
-            ports = numbers.compactMap { $0?.utf8String.flatMap { UInt64($0) } }
+            func spec(_ name: Bytes) -> JSONText? { member(["spec", name], of: data) }
+            hosts = ([spec("clusterIP")] + items(spec("clusterIPs"))).compactMap(text)
+            ports = (items(spec("ports")).map { $0["nodePort"] } + [spec("healthCheckNodePort")]).compactMap { UInt64($0?.text ?? "") }
         }
         return hosts.filter { !$0.isEmpty && $0 != "None" }.map { "address \(Quoting.word($0))" }
             + ports.filter { $0 > 0 }.map { "node port \($0)" }
     }
 
-    private mutating func read(protobuf envelope: Bytes) throws(ByteReader.Failure) {
-        let metadata = try Self.fields(Self.fields(Self.fields(envelope)[2]?.last)[1]?.last)
-        (uid, isBeingDeleted) = (metadata[5]?.last ?? Bytes(), metadata[9] != nil)
-        for reference in metadata[13] ?? [] {
-            let owner = try Self.fields(reference)
-            if let uid = owner[4]?.last { references.append(Owner(uid: uid, kind: owner[1]?.last, name: owner[3]?.last)) }
-            if owner[6]?.last == [1] { hasController = true }
-        }
-        for entry in metadata[17] ?? [] where try Self.fields(entry)[1]?.last == "kube-controller-manager" { isManagedByKubernetes = true }
+    private static func body(of protobuf: Bytes) throws(ByteReader.Failure) -> ProtoFields {
+        try ProtoFields(decoding: protobuf[magic.count..<protobuf.count]).nested(2)
     }
 
-    private static func fields(_ message: Bytes?) throws(ByteReader.Failure) -> [Int: [Bytes]] {
-        guard let message else { return [:] }
-        var (reader, fields) = (ByteReader(message), [Int: [Bytes]]())
-        while !reader.isAtEnd {
-            let (tag, start) = (try reader.readTag(), reader.offset)
-            if tag.type == .lengthDelimited {
-                fields[tag.field, default: []].append(try reader.readLengthDelimited())
-            } else {
-                try reader.skip(tag.type)
-                fields[tag.field, default: []].append(message[start..<reader.offset])
-            }
+    private mutating func read(protobuf: Bytes) throws(ByteReader.Failure) {
+        let metadata = try Self.body(of: protobuf).nested(1)
+        uid = metadata.bytes(5)
+        isBeingDeleted = metadata.has(9)
+        for owner in try metadata.eachNested(13) {
+            if owner.has(4) { references.append(Owner(uid: owner.bytes(4), kind: owner.bytes(1), name: owner.bytes(3))) }
+            if owner.flag(6) { hasController = true }
         }
-        return fields
+        isManagedByKubernetes = try metadata.eachNested(17).contains { $0.bytes(1) == "kube-controller-manager" }
     }
 
     private mutating func read(json: Bytes) {
-        let (text, member) = (Self.text, Self.member)
-        let metadata = Self.items(of: member("metadata", Self.items(of: json)))
-        (uid, isBeingDeleted) = (text(member("uid", metadata)) ?? Bytes(), text(member("deletionTimestamp", metadata)) != nil)
-        for owner in Self.items(of: member("ownerReferences", metadata)).map(Self.items) {
-            if let uid = text(member("uid", owner)) {
-                references.append(Owner(uid: uid, kind: text(member("kind", owner)), name: text(member("name", owner))))
+        func metadata(_ name: Bytes) -> JSONText? { Self.member(["metadata", name], of: json) }
+        uid = Self.text(metadata("uid")) ?? Bytes()
+        isBeingDeleted = Self.text(metadata("deletionTimestamp")) != nil
+        for owner in Self.items(metadata("ownerReferences")) {
+            if let uid = Self.text(owner["uid"]) {
+                references.append(Owner(uid: uid, kind: Self.text(owner["kind"]), name: Self.text(owner["name"])))
             }
-            if member("controller", owner) == "true" { hasController = true }
+            if case .bool(true)? = owner["controller"] { hasController = true }
         }
     }
 
-    private static func text(_ value: Bytes?) -> Bytes? {
-        value.flatMap { $0.count > 1 && $0.hasPrefix("\"") ? $0[1..<$0.count - 1] : nil }
+    /// Decodes only the value at `path`, because a whole custom resource may exceed `JSONText`'s limits.
+    private static func member(_ path: [Bytes], of json: Bytes) -> JSONText? {
+        var reader = JSONReader(json)
+        return try? path.allSatisfy { try reader.find($0) } ? reader.readValue() : nil
     }
 
-    private static func member(_ name: Bytes, of items: [Bytes]) -> Bytes? {
-        stride(from: 1, to: items.count, by: 2).first { text(items[$0 - 1]) == name }.map { items[$0] }
-    }
-
-    /// The elements of an array, or the names and values of an object, undecoded. A custom resource may exceed `JSONText`'s limits.
-    private static func items(of json: Bytes?) -> [Bytes] {
-        guard let json else { return [] }
-        var (items, depth, isInString, isEscaped, item) = ([Bytes](), 0, false, false, Range<Int>?.none)
-        for at in 0..<json.count {
-            let byte = Unicode.Scalar(json[at])
-            if isInString {
-                (isInString, isEscaped) = (isEscaped || byte != "\"", !isEscaped && byte == "\\")
-            } else if depth == 1, byte == "," || byte == ":" || byte == "]" || byte == "}" {
-                if let item = item.take() { items.append(json[item]) }
-                continue
-            } else if byte == "{" || byte == "[" {
-                depth += 1
-                if depth == 1 { continue }
-            } else {
-                if byte == "}" || byte == "]" { depth -= 1 }
-                isInString = byte == "\""
-            }
-            if byte > " " { item = (item?.lowerBound ?? at)..<at + 1 }
-        }
-        return items
-    }
+    private static func text(_ value: JSONText?) -> Bytes? { if case .string(let text)? = value { Bytes(utf8: text) } else { nil } }
+    private static func items(_ value: JSONText?) -> [JSONText] { if case .array(let items)? = value { items } else { [] } }
 }
