@@ -128,35 +128,38 @@ package struct Runner: Sendable {
             if style == .json { return Printed(line: JSONText.of([("count", count)]).text) }
             return Printed(output: Array("\(count)\n".utf8), errors: count == 0 ? Wildcards.note(on: request.start) : "")
         }
-        return try await list("entries", under: request.start, ResultPrinter.lines, ResultPrinter.json) { body throws(ClientError) in
-            try await client.eachEntry(request, body)
+        // One entry beyond the limit shows whether the listing is cut, which `import` must know.
+        var longer = request
+        if request.limit > 0 { longer.limit &+= 1 }
+        let limit = request.limit > 0 ? Int(clamping: request.limit) : .max
+        return try await list("entries", under: request.start, limit: limit, ResultPrinter.lines, ResultPrinter.json) {
+            body throws(ClientError) in
+            try await client.eachEntry(longer, body)
         }
     }
 
     /// Prints elements as they come, so that a store of any size can be listed.
     private func list<Element: Sendable>(
-        _ name: String, under prefix: Bytes, _ lines: @escaping @Sendable ([Element]) -> [UInt8],
+        _ name: String, under prefix: Bytes, limit: Int = .max, _ lines: @escaping @Sendable ([Element]) -> [UInt8],
         _ json: @escaping @Sendable (Element) -> JSONText,
         _ each: (@Sendable ([Element]) async -> Bool) async throws(ClientError) -> UInt64
     ) async throws(ClientError) -> Printed {
         let (style, write) = (style, write)
-        let separator = Mutex("")
         let total = Mutex(0)
         if style == .json { _ = write(Array(#"{"\#(name)":["#.utf8)) }
-        let revision = try await each { elements in
-            total.withLock { $0 += elements.count }
+        let revision = try await each { received in
+            let before = total.withLock { exchange(&$0, with: $0 + received.count) }
+            let elements = Array(received.prefix(max(0, limit - before)))
             guard style == .json else { return write(lines(elements)) }
-            let lead = separator.withLock { separator in
-                defer { separator = "," }
-                return separator
-            }
+            let lead = before > 0 && !elements.isEmpty ? "," : ""
             return write(Array((lead + elements.map { json($0).text }.joined(separator: ",")).utf8))
         }
         if style != .json, total.withLock({ $0 }) == 0 {
             let isExpanded = style == .plain && name == "keys" && Wildcards.isExpansion([prefix])
             return Printed(errors: isExpanded ? Wildcards.expandedByShell + "\n" : Wildcards.note(on: prefix))
         }
-        return style == .json ? Printed(line: #"],"revision":\#(revision)}"#) : Printed()
+        let more = total.withLock { $0 > limit } ? #","more":true"# : ""
+        return style == .json ? Printed(line: #"]\#(more),"revision":\#(revision)}"#) : Printed()
     }
 
     private func log(from: UInt64, limit: UInt64?, node: String?) async throws(ClientError) -> Printed {
