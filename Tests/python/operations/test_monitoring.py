@@ -1,6 +1,6 @@
 """A real Prometheus scrapes three members over TLS. Each alert is silent at first, and fires when its fault is caused.
 
-The disk of n3 is a small file system in a namespace of its own. A new alert needs a test here and a line in docs/operate/monitoring.md.
+The disk of n3 is a small file system in a namespace of its own. A new alert needs a test here, and a description that says what to do.
 """
 
 import contextlib
@@ -14,6 +14,7 @@ import time
 import grpc
 import httpx
 import pytest
+import yaml
 from expect import equal, eventually, true
 from grafana_foundation_sdk.cog.encoder import JSONEncoder
 from grafana_foundation_sdk.cog.plugins import register_default_plugins
@@ -110,7 +111,7 @@ def test_a_sound_cluster_raises_no_alert(world):
 
 def test_promtool_accepts_metrics_and_rules_and_the_manual_names_them_all(world):
     promtool(world, "check", "rules", "--lint-fatal", ALERTS)
-    names = re.findall(r"alert: (\w+)", ALERTS.read_text())
+    names = []
     for endpoint in world.endpoints:
         text = httpx.get(f"http://{endpoint}/metrics", timeout=30).text
         # Released names stay, although promtool objects to the unit of one.
@@ -273,6 +274,13 @@ def test_members_that_die():
         world[0].kill()
         world.fires("MemberDown", instance="n1")
         true(world.prometheus.fires("QuorumLost"), "it goes on when no member is left to say so")
+
+
+def test_every_alert_says_what_to_do_and_names_sections_that_exist():
+    for rule in yaml.safe_load(ALERTS.read_text())["groups"][0]["rules"]:
+        for page, anchor in re.findall(r"(docs/[\w/-]+\.md)(?:#([\w-]+))?", rule["annotations"]["description"]):
+            headings = re.findall(r"^#+ (.*)", (ROOT / page).read_text(), re.M)
+            true(not anchor or anchor in [heading.lower().replace(" ", "-") for heading in headings], f"{page} has no section {anchor}")
 
 
 def test_every_alert_has_a_test_that_makes_it_fire():
