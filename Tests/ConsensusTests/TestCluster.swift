@@ -102,13 +102,13 @@ final class TestCluster {
         turn(receiver) { $0.messages = messages }
     }
 
-    func answerLoads(_ member: TestMember, failing: Bool = false) {
+    func answerLoads(_ member: TestMember) {
         guard member.isUp, !member.loads.isEmpty else { return }
         let loads = member.loads
         member.loads.removeAll()
         turn(member) { input in
             input.loaded = loads.map {
-                Loaded(token: $0.token, entries: failing ? [] : member.disk.read($0))
+                Loaded(token: $0.token, entries: member.disk.read($0))
             }
         }
     }
@@ -131,9 +131,9 @@ final class TestCluster {
         turn(member) { $0.proposals = texts.map { Proposal(data: Bytes(utf8: $0)) } }
     }
 
-    func restart(_ member: TestMember, tail: Int = .max) {
+    func restart(_ member: TestMember) {
         seed &+= 1
-        member.restart(seed: seed &* 7_919 &+ member.id.rawValue, tail: tail)
+        member.restart(seed: seed &* 7_919 &+ member.id.rawValue)
     }
 
     // MARK: Snapshots

@@ -44,14 +44,14 @@ final class TestMember {
         first = PlacedConfiguration(index: 0, configuration: configuration)
         log = disk.entries
         raft = Raft(
-            TestMember.restored(id, cluster, first, disk, seed: seed, now: clock, tail: .max), parameters: parameters)
+            TestMember.restored(id, cluster, first, disk, seed: seed, now: clock), parameters: parameters)
         // It has been up for so long that it owes nobody its silence any more.
         raft.promisedUntil = clock
     }
 
     private static func restored(
         _ id: MemberID, _ cluster: ClusterID, _ first: PlacedConfiguration, _ disk: TestDisk, seed: UInt64,
-        now: Instant, tail: Int
+        now: Instant
     ) -> RestoredState {
         let base = Int(disk.base.rawValue)
         var shape = LogShape(baseIndex: disk.base, baseTerm: base == 0 ? 0 : disk.entries[base - 1].term)
@@ -65,7 +65,7 @@ final class TestMember {
         }
         return RestoredState(
             identity: id, cluster: cluster, seed: seed, now: now, hardState: disk.hardState, log: shape,
-            tail: disk.entries.dropFirst(base).suffix(max(1, tail)), configurations: configurations,
+            tail: Array(disk.entries.dropFirst(base)), configurations: configurations,
             appliedIndex: snapshot?.index ?? 0, snapshot: snapshot)
     }
 
@@ -80,13 +80,13 @@ final class TestMember {
         log = disk.entries
     }
 
-    func restart(seed: UInt64, tail: Int = .max) {
+    func restart(seed: UInt64) {
         isUp = true
         disk.recover()
         log = disk.entries
         lastToken = 0
         raft = Raft(
-            TestMember.restored(id, cluster, first, disk, seed: seed, now: clock, tail: tail), parameters: parameters)
+            TestMember.restored(id, cluster, first, disk, seed: seed, now: clock), parameters: parameters)
     }
 
     /// What a snapshot of all that is applied would be.

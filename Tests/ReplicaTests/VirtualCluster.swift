@@ -162,11 +162,6 @@ final class VirtualCluster {
         breakCalls { if case .pieceAnswered = $0.failure { true } else { false } }
     }
 
-    /// The transport notices that a leader is gone: what was passed on to it has an unknown outcome.
-    func breakForwards(to leader: Int) {
-        breakCalls { if case .forwarded = $0.failure { $0.to == leader } else { false } }
-    }
-
     private func deliver() {
         let due = mail.filter { $0.at <= now }.sorted { ($0.at, $0.order) < ($1.at, $1.order) }
         mail.removeAll { $0.at <= now }
