@@ -15,7 +15,7 @@ import VirtualDisk
     }
 
     private func sizes(_ rig: Rig) -> [Int] {
-        rig.segments.map { rig.disk.names[.segment($0)]!.current.count }
+        rig.segments.map { rig.disk.names[.segment($0)]! }
     }
 
     @Test("Segments grow with the newest snapshot, between their bounds")

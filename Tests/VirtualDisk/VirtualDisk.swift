@@ -2,124 +2,62 @@ import Base
 import LogFormat
 import Storage
 
-/// A disk in memory that keeps what was synced and, when the power fails, any sectors of what was not: each sector
-/// of an unsynced write is there or not on its own, and of the changes of names any first part is.
+@testable import Simulation
+
+/// The simulator's disk, with the faults and views that only unit tests need.
 package final class VirtualDisk: DirectoryImage {
-    package final class File {
-        package var synced: [UInt8] = []
-        package var current: [UInt8]
-        package var unsynced: [Range<Int>] = []
-        package init(size: Int) { current = [UInt8](repeating: 0, count: size) }
-    }
-
-    package enum NameChange {
-        case put(DiskFile, File)
-        case remove(DiskFile)
-    }
-
     package enum Loss {
         case everything, nothing, someSectors
     }
 
-    package private(set) var names: [DiskFile: File] = [:]
-    private var durableNames: [DiskFile: File] = [:]
-    private var unsyncedNames: [NameChange] = []
-    package init() {}
-
-    /// Bytes that files may take; more is a full disk.
-    package var capacity = Int.max
-    /// The next sync fails, and so does everything after it.
-    package var syncFails = false
+    private let disk: SimulatedDisk
+    /// The simulator's cuts are durable at once. Here a power failure brings back the end of a file that was cut and not synced.
+    private var unsyncedCuts: [(file: SimulatedDisk.File, size: Int, end: Bytes)] = []
     package private(set) var syncs = 0
+    package var syncFails = false { didSet { disk.syncsUntilFailure = syncFails ? 0 : nil } }
     /// No name finds room in the directory.
     package var renamesFail = false
 
-    package var used: Int { names.values.reduce(0) { $0 + $1.current.count } }
+    package init() { disk = SimulatedDisk() }
+    private init(_ disk: SimulatedDisk) { self.disk = disk }
 
-    package func list() throws(DiskError) -> [(file: DiskFile, size: Int)] {
-        names.map { ($0.key, $0.value.current.count) }.sorted { $0.0.name < $1.0.name }
+    /// Bytes that files may take; more is a full disk.
+    package var capacity: Int {
+        get { disk.capacity }
+        set { disk.capacity = newValue }
     }
+    package var used: Int { disk.used }
+    /// The size of each file.
+    package var names: [DiskFile: Int] { Dictionary(uniqueKeysWithValues: try! disk.list().map { ($0.file, $0.size) }) }
 
+    package func list() throws(DiskError) -> [(file: DiskFile, size: Int)] { try disk.list().sorted { $0.file.name < $1.file.name } }
     package func read(_ file: DiskFile, offset: Int, count: Int) throws(DiskError) -> Bytes {
-        let content = try open(file).current
-        return Bytes(content[min(offset, content.count)..<min(offset + count, content.count)])
+        try disk.read(file, offset: offset, count: count)
     }
+    package func content(_ file: DiskFile) -> [UInt8] { Array(try! disk.open(file).bytes) }
+    /// A file keeps its identity when it is renamed.
+    package func open(_ file: DiskFile) throws(DiskError) -> AnyObject { try disk.open(file) }
+    /// Another disk with the same content, all of it durable.
+    package func copy() -> VirtualDisk { VirtualDisk(disk.copy()) }
 
     package func perform(_ steps: [DiskStep]) throws(DiskError) {
         var reads: [Bytes] = []
         for step in steps { try perform(step, &reads) }
     }
 
-    package func open(_ file: DiskFile) throws(DiskError) -> File {
-        guard let found = names[file] else {
-            throw DiskError(call: "open", file: file, code: 2, message: "No such file", isFull: false)
-        }
-        return found
-    }
-
     package func perform(_ step: DiskStep, _ reads: inout [Bytes]) throws(DiskError) {
-        switch step {
-        case .create(let file, let size):
-            guard used - (names[file]?.current.count ?? 0) + size <= capacity else {
-                change(.remove(file))
-                throw DiskError(call: "fallocate", file: file, code: 28, message: "No space", isFull: true)
-            }
-            let created = File(size: size)
-            created.unsynced = [0..<size]
-            change(.put(file, created))
-        case .write(let file, var offset, let slices):
-            let target = try open(file)
-            for slice in slices {
-                if file.isDraft, offset + slice.count > target.current.count {
-                    guard used + slice.count <= capacity else {
-                        throw DiskError(call: "pwrite", file: file, code: 28, message: "No space", isFull: true)
-                    }
-                    let more = offset + slice.count - target.current.count
-                    target.current += [UInt8](repeating: 0, count: more)
-                }
-                precondition(offset + slice.count <= target.current.count, "a write beyond preallocated space")
-                target.current.replaceSubrange(offset..<offset + slice.count, with: slice.array)
-                if !slice.isEmpty { target.unsynced.append(offset..<offset + slice.count) }
-                offset += slice.count
-            }
-        case .cut(let file, let size):
-            let target = try open(file)
-            target.current.removeLast(target.current.count - size)
-            target.unsynced = target.unsynced.map { $0.clamped(to: 0..<size) }
-        case .sync(let file):
-            let target = try open(file)
-            guard !syncFails else {
-                throw DiskError(call: "fdatasync", file: file, code: 5, message: "Input/output error", isFull: false)
-            }
-            syncs += 1
-            target.synced = target.current
-            target.unsynced = []
-        case .rename(let file, let target):
-            guard let moved = names[file] else {
-                throw DiskError(call: "rename", file: file, code: 2, message: "No such file", isFull: false)
-            }
-            guard !renamesFail else { throw DiskError(call: "rename", file: file, code: 28, message: "No space", isFull: true) }
-            change(.put(target, moved))
-            change(.remove(file))
-        case .remove(let file):
-            change(.remove(file))
-        case .syncDirectory:
-            durableNames = names
-            unsyncedNames = []
-        case .read(let file, let offset, let count):
-            reads.append(try read(file, offset: offset, count: count))
+        if case .rename(let name, _) = step, renamesFail {
+            throw DiskError(call: "rename", file: name, code: 28, message: "No space", isFull: true)
         }
-    }
-
-    private func change(_ change: NameChange) {
-        Self.apply(change, to: &names)
-        unsyncedNames.append(change)
-    }
-
-    private static func apply(_ change: NameChange, to names: inout [DiskFile: File]) {
-        switch change {
-        case .put(let file, let content): names[file] = content
-        case .remove(let file): names[file] = nil
+        if case .cut(let name, let size) = step {
+            let file = try disk.open(name)
+            unsyncedCuts.append((file, size, Bytes(file.bytes.dropFirst(size))))
+        }
+        try disk.perform(step, &reads)
+        if case .sync(let name) = step {
+            let file = try disk.open(name)
+            unsyncedCuts.removeAll { $0.file === file }
+            syncs += 1
         }
     }
 
@@ -127,7 +65,7 @@ package final class VirtualDisk: DirectoryImage {
         var reads: [Bytes] = []
         do {
             for step in operation.steps { try perform(step, &reads) }
-            return .done(reads: reads, free: max(0, capacity - used))
+            return .done(reads: reads, free: disk.free)
         } catch {
             return .failed(error)
         }
@@ -135,59 +73,25 @@ package final class VirtualDisk: DirectoryImage {
 
     /// The power fails.
     package func crash(_ loss: Loss, _ random: inout SplitMix64) {
-        let kept =
-            switch loss {
-            case .everything: 0
-            case .nothing: unsyncedNames.count
-            case .someSectors: Int(random.next(below: UInt64(unsyncedNames.count + 1)))
-            }
-        names = durableNames
-        for change in unsyncedNames.prefix(kept) { Self.apply(change, to: &names) }
-        for name in names.keys.sorted(by: { $0.name < $1.name }) { lose(loss, in: names[name]!, &random) }
-        durableNames = names
-        unsyncedNames = []
-    }
-
-    private func lose(_ loss: Loss, in file: File, _ random: inout SplitMix64) {
-        // Only what loses nothing keeps a cut that was not synced.
-        var content = loss == .nothing ? file.current : file.synced
-        if content.count < file.current.count, loss != .everything {
-            content += [UInt8](repeating: 0, count: file.current.count - content.count)
+        defer { unsyncedCuts = [] }
+        guard loss != .nothing else {
+            disk.syncsUntilFailure = nil
+            try! disk.perform(names.keys.map { .sync($0) } + [.syncDirectory])
+            disk.syncsUntilFailure = syncFails ? 0 : nil
+            return
         }
-        for range in file.unsynced where loss != .everything {
-            var start = range.lowerBound
-            while start < range.upperBound {
-                let end = min(range.upperBound, start / 512 * 512 + 512)
-                if loss == .nothing || random.next(below: 2) == 0 {
-                    content.replaceSubrange(start..<end, with: file.current[start..<end])
-                }
-                start = end
-            }
+        disk.crash(loss == .everything ? .everything : .someSectors, &random)
+        for cut in unsyncedCuts.reversed() {
+            guard let name = names.keys.first(where: { try! disk.open($0) === cut.file }), cut.file.count == cut.size else { continue }
+            damage(name) { $0 += cut.end.array }
         }
-        file.current = content
-        file.synced = content
-        file.unsynced = []
     }
 
     /// Changes the file behind everyone's back, durably.
     package func damage(_ file: DiskFile, _ body: (inout [UInt8]) -> Void) {
-        body(&names[file]!.current)
-        names[file]!.synced = names[file]!.current
-    }
-
-    package func content(_ file: DiskFile) -> [UInt8] { names[file]!.current }
-
-    /// Another disk with the same synced content.
-    package func copy() -> VirtualDisk {
-        let copy = VirtualDisk()
-        for (name, file) in names {
-            let twin = File(size: 0)
-            twin.current = file.current
-            twin.synced = file.synced
-            twin.unsynced = file.unsynced
-            copy.names[name] = twin
-        }
-        copy.durableNames = copy.names
-        return copy
+        var bytes = content(file)
+        body(&bytes)
+        try! disk.perform([.cut(file, size: bytes.count)])
+        disk.damage(file) { $0.copyBytes(from: bytes) }
     }
 }
