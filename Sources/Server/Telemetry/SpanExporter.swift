@@ -1,6 +1,7 @@
 import Base
 import EventLoop
 import Logging
+import TLS
 
 /// Where a collector takes spans over OTLP/HTTP.
 public struct TraceEndpoint: Sendable, Equatable {
@@ -64,23 +65,14 @@ final class SpanExporter {
 
     /// Only the answer's status code matters, so the connection is not used again.
     private func post(_ body: Bytes, of count: Int, over tcp: TCPConnection) {
-        let statusBytes = "HTTP/1.1 200".utf8.count
-        var status: [UInt8] = []
-        let deadline = EventLoop.Timer(loop) { tcp.close() }
-        deadline.start(after: Self.patience)
-        tcp.onRead = { span in span.withUnsafeBytes { status += $0.prefix(statusBytes - status.count) } }
-        tcp.onClose = { [self] _ in
-            deadline.close()
-            let line = String(decoding: status, as: UTF8.self)
-            let isTaken = line.hasPrefix("HTTP/1.") && line.contains(" 2")
-            settle(count, failure: isTaken ? nil : line.isEmpty ? "no answer" : "it answers \(line)")
-        }
-        tcp.resumeReading()
         let head = [
             "POST \(endpoint.path) HTTP/1.1", "Host: \(endpoint.address)", "Content-Type: application/x-protobuf",
             "Content-Length: \(body.count)", "Connection: close", "", "",
         ]
-        tcp.write(gathering: [Bytes(utf8: head.joined(separator: "\r\n")), body])
+        tcp.fetch([Bytes(utf8: head.joined(separator: "\r\n")), body], timeout: Self.patience, maxBytes: 4096) { [self] status, _ in
+            guard let status else { return settle(count, failure: "no answer") }
+            settle(count, failure: 200..<300 ~= status ? nil : "it answers with status \(status)")
+        }
     }
 
     private func settle(_ count: Int, failure: String?) {

@@ -26,20 +26,13 @@ enum EtcdProbe {
                 tcp.close()
                 return then(false)
             }
-            var response: [UInt8] = []
-            let deadline = EventLoop.Timer(loop) { tcp.close() }
-            deadline.start(after: patience)
-            tcp.onRead = { span in span.withUnsafeBytes { response += $0.prefix(maxResponseBytes - response.count) } }
-            tcp.onClose = { _ in
-                deadline.close()
-                let lines = response.split(separator: UInt8(ascii: "\n"))
-                then(response.starts(with: "HTTP/1.1 200".utf8) && lines.contains { $0.starts(with: #"{"OK":true"#.utf8) })
-            }
             if let credentials {
                 tcp.use(TLSFilter.client(credentials, to: route.target.host, as: route.options.server, after: nil, on: loop))
             }
-            tcp.resumeReading()
-            tcp.write(gathering: ["GET /raft/probing HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"])
+            let request: Bytes = "GET /raft/probing HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
+            tcp.fetch([request], timeout: patience, maxBytes: maxResponseBytes) { status, response in
+                then(status == 200 && response.split(separator: UInt8(ascii: "\n")).contains { $0.starts(with: #"{"OK":true"#.utf8) })
+            }
         }
         if let path = route.options.socketPath { return connected(TCPConnection.connect(toSocketAt: path, on: loop)) }
         TCPConnection.connect(to: route.target.host, port: route.target.port, on: loop, timeout: patience) { connected($0) }

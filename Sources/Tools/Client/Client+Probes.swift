@@ -27,31 +27,16 @@ extension Client {
     /// The whole response, which in HTTP/1.0 ends with the connection. Nil without one.
     private func probe(_ path: String, at member: Endpoint) async -> String? {
         let timeout = min(options.statusTimeout, options.timeout)
-        let response: [UInt8] = await withUnsafeContinuation { continuation in
-            TCPConnection.connect(to: member.host, port: member.port, on: loop, timeout: timeout) { [loop, options] result in
-                guard case .success(let tcp) = result else { return continuation.resume(returning: []) }
-                if let store = options.credentials {
-                    let filter = TLSFilter.client(store.current, to: member.host, after: nil, on: loop)
-                    filter.offer(protocol: "http/1.1")
-                    tcp.use(filter)
+        return await withUnsafeContinuation { continuation in
+            TCPConnection.connect(to: member.host, port: member.port, on: loop, timeout: timeout) { [options] result in
+                guard case .success(let tcp) = result else { return continuation.resume(returning: nil) }
+                tcp.secureHTTP(with: options.credentials?.current, to: member.host)
+                let request = Bytes(utf8: "GET \(path) HTTP/1.0\r\n\(Wire.diagnosisField): ?\r\n\r\n")
+                tcp.fetch([request], timeout: timeout, maxBytes: Self.mostProbeBytes) { status, response in
+                    // Another server at this address answers with another status.
+                    continuation.resume(returning: status == 200 || status == 503 ? String(decoding: response, as: UTF8.self) : nil)
                 }
-                var received: [UInt8] = []
-                let timer = Timer(loop) { tcp.close() }
-                timer.start(at: loop.now + timeout)
-                tcp.onRead = { span in
-                    received += Bytes(copying: span).array
-                    if received.count > Self.mostProbeBytes { tcp.close() }
-                }
-                tcp.onClose = { _ in
-                    timer.close()
-                    continuation.resume(returning: received)
-                }
-                tcp.resumeReading()
-                tcp.write(gathering: [Bytes(utf8: "GET \(path) HTTP/1.0\r\n\(Wire.diagnosisField): ?\r\n\r\n")])
             }
         }
-        // Another server at this address answers with another status.
-        let text = String(decoding: response, as: UTF8.self)
-        return text.hasPrefix("HTTP/1.") && [" 200", " 503"].contains(text.dropFirst(8).prefix(4)) ? text : nil
     }
 }

@@ -178,7 +178,7 @@ def test_a_collector_that_hangs_or_refuses_costs_only_spans(world):
     finally:
         Collector.is_open.set()
     eventually(lambda: world.metric(2, "spans_dropped_total") == 5000, "each lost span is counted")
-    eventually(lambda: len(world.lines(2, "HTTP/1.0 503")) > 0, "the log says why")
+    eventually(lambda: len(world.lines(2, "status 503")) > 0, "the log says why")
     Collector.status = 200
     world.ping(2, trace := Trace())
     trace.spans(1)

@@ -57,11 +57,7 @@ final class Upstream: @unchecked Sendable {
         let attempt = TCPConnection.connect(to: endpoint.host, port: endpoint.port, on: loop, timeout: options.timeout) { [self] result in
             let tcp: TCPConnection
             do { tcp = try result.get() } catch { return call.refuse(502, "\(error)", fields) }
-            if let store = options.credentials {
-                let filter = TLSFilter.client(store.current, to: endpoint.host, after: lastFilter, on: loop)
-                filter.offer(protocol: "http/1.1")
-                tcp.use(filter)
-            }
+            tcp.secureHTTP(with: options.credentials?.current, to: endpoint.host, after: lastFilter)
             pipe(tcp, to: call, isPage: target == "/", adding: fields, retry: retry)
             // The member may not know the name under which it is reached, but it takes any address.
             let host = tcp.peerAddress.map { HostPort(host: $0.host, port: endpoint.port).description } ?? "localhost"

@@ -10,9 +10,7 @@ struct ScrapedMetrics {
     private static let timeout = Interval.seconds(2)
     private static let maxBytes = 8 << 20
 
-    /// Nil unless the HTTP status is 200.
-    init?(response: [UInt8]) {
-        guard response.dropFirst("HTTP/1.1".count).starts(with: " 200".utf8) else { return nil }
+    init(response: [UInt8]) {
         // The part after the last line feed may be cut short.
         lines = response.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).dropLast()
     }
@@ -32,22 +30,12 @@ struct ScrapedMetrics {
         return await withUnsafeContinuation { continuation in
             TCPConnection.connect(to: endpoint.host, port: endpoint.port, on: loop, timeout: timeout) { result in
                 guard case .success(let tcp) = result else { return continuation.resume(returning: nil) }
-                var response: [UInt8] = []
-                let deadline = Timer(loop) { tcp.close() }
-                deadline.start(after: timeout)
-                tcp.onRead = { span in span.withUnsafeBytes { response += $0.prefix(maxBytes - response.count) } }
-                tcp.onClose = { _ in
-                    deadline.close()
-                    continuation.resume(returning: ScrapedMetrics(response: response))
-                }
-                if let store = settings.credentials {
-                    let filter = TLSFilter.client(store.current, to: endpoint.host, on: loop)
-                    filter.offer(protocol: "http/1.1")
-                    tcp.use(filter)
-                }
-                tcp.resumeReading()
+                tcp.secureHTTP(with: settings.credentials?.current, to: endpoint.host)
                 // HTTP/1.0 rules out a chunked response.
-                tcp.write(gathering: [Bytes(utf8: "GET /metrics HTTP/1.0\r\nHost: \(endpoint)\r\nConnection: close\r\n\r\n")])
+                let request = Bytes(utf8: "GET /metrics HTTP/1.0\r\nHost: \(endpoint)\r\nConnection: close\r\n\r\n")
+                tcp.fetch([request], timeout: timeout, maxBytes: maxBytes) { status, response in
+                    continuation.resume(returning: status == 200 ? ScrapedMetrics(response: response) : nil)
+                }
             }
         }
     }
