@@ -69,7 +69,7 @@ struct Setting {
     func value(in environment: [String: String]) -> Value? {
         guard let text = environment[variable] else { return nil }
         guard case .list(let items) = value([text]) else { return value([text]) }
-        return .list(items.map { String($0.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed()) })
+        return .list(items.map(\.trimmed))
     }
 
     /// How a command line says `value`.

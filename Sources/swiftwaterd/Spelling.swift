@@ -1,7 +1,10 @@
+import Base
+
 /// The candidate that the fewest edits make of `word`.
 func nearest(to word: String, among candidates: [String]) -> (candidate: String, edits: Int)? {
     guard word.utf8.count <= 200 else { return nil }
-    return candidates.map { (candidate: $0, edits: editDistance(word.lowercased(), $0.lowercased())) }.min { $0.edits < $1.edits }
+    let typed = Array(word.lowercased())
+    return candidates.map { (candidate: $0, edits: editDistance(typed, Array($0.lowercased()))) }.min { $0.edits < $1.edits }
 }
 
 /// The setting whose name is `name` with one more word at the end, with one fewer, or else with another last word.
@@ -14,14 +17,3 @@ func settingButForLastWord(of name: String, among settings: [String]) -> String?
 
 /// Whoever accepts these settings as a spelling removes all other members.
 let neverSuggested = ["force-new-cluster", ObsoleteSetting.name]
-
-/// Levenshtein's distance.
-private func editDistance(_ a: String, _ b: String) -> Int {
-    var row = Array(0...b.count)
-    for x in a {
-        var next = [row[0] + 1]
-        for (place, y) in b.enumerated() { next.append(min(row[place] + (x == y ? 0 : 1), row[place + 1] + 1, next[place] + 1)) }
-        row = next
-    }
-    return row[b.count]
-}

@@ -34,26 +34,10 @@ struct Asked: Sendable {
     }
 }
 
-/// Percent-decoding, once (RFC 3986, section 2.1). Nil where a percent sign is not followed by two digits. `+` is a plus.
+/// Nil where a percent sign is not followed by two digits.
 func percentDecoded(_ text: Substring) -> Bytes? {
-    var bytes: [UInt8] = []
-    bytes.reserveCapacity(text.utf8.count)
-    var rest = Array(text.utf8)[...]
-    while let byte = rest.popFirst() {
-        guard byte == UInt8(ascii: "%") else {
-            bytes.append(byte)
-            continue
-        }
-        guard let high = rest.popFirst()?.hexDigit, let low = rest.popFirst()?.hexDigit else { return nil }
-        bytes.append(UInt8(high << 4 | low))
-    }
-    return Bytes(bytes)
-}
-
-extension UInt8 {
-    fileprivate var hexDigit: Int? {
-        self &- 0x30 < 10 ? Int(self - 0x30) : (self | 0x20) &- 0x61 < 6 ? Int(self | 0x20) - 0x57 : nil
-    }
+    let (bytes, isValid) = Bytes(text.utf8).percentDecoded
+    return isValid ? bytes : nil
 }
 
 /// The parameters of a query, each once; throws for one that is unknown or repeated.

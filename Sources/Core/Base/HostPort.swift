@@ -51,7 +51,7 @@ public struct HostPort: Sendable, Hashable, CustomStringConvertible {
     public static func list(_ text: String) throws(Failure) -> [HostPort] {
         var addresses: [HostPort] = []
         for part in text.split(separator: ",") {
-            let address = try HostPort(parsing: String(part.trimmed))
+            let address = try HostPort(parsing: part.trimmed)
             if !addresses.contains(address) { addresses.append(address) }
         }
         guard !addresses.isEmpty else { throw .empty }
@@ -79,14 +79,6 @@ extension HostPort.Failure: CustomStringConvertible {
     }
 }
 
-extension Substring {
-    fileprivate var trimmed: Substring {
-        let front = drop(while: \.isWhitespace)
-        guard let last = front.lastIndex(where: { !$0.isWhitespace }) else { return front[front.startIndex..<front.startIndex] }
-        return front[...last]
-    }
-}
-
 /// One member of `--initial-cluster`.
 public struct NamedAddress: Sendable, Hashable {
     public var name: String
@@ -108,8 +100,8 @@ public struct NamedAddress: Sendable, Hashable {
 extension String {
     /// A typed address without surrounding blanks and, if it is an HTTP or HTTPS URL, without its scheme and trailing slash.
     public var bareAddress: String {
-        let text = self[...].trimmed
-        guard let scheme = ["http://", "https://"].first(where: { text.lowercased().hasPrefix($0) }) else { return String(text) }
+        let text = trimmed
+        guard let scheme = ["http://", "https://"].first(where: { text.lowercased().hasPrefix($0) }) else { return text }
         return String(text.dropFirst(scheme.count).dropLast(text.hasSuffix("/") ? 1 : 0))
     }
 

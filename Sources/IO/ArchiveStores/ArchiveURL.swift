@@ -1,4 +1,5 @@
 public import Archive
+import Base
 import Glibc
 
 /// `file:///directory`, or `s3://bucket/prefix` with optional parameters.
@@ -69,14 +70,7 @@ public struct ArchiveURL: Sendable, CustomStringConvertible {
 
     /// A percent sign without two hexadecimal digits stands for itself.
     private static func decoded(_ text: Substring) -> String {
-        var (rest, bytes) = (Array(text.utf8)[...], [UInt8]())
-        while let byte = rest.popFirst() {
-            let digits = rest.prefix(2).compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
-            let isEscape = byte == UInt8(ascii: "%") && digits.count == 2
-            bytes.append(isEscape ? UInt8(16 * digits[0] + digits[1]) : byte)
-            if isEscape { rest.removeFirst(2) }
-        }
-        return String(decoding: bytes, as: UTF8.self)
+        String(decoding: Bytes(text.utf8).percentDecoded.bytes.array, as: UTF8.self)
     }
 
     /// Checks the key, the settings and the credentials' presence, but does not touch the archive. `neighbor`: a member's data directory.

@@ -75,54 +75,13 @@ enum PercentEncoding {
     static let maxMessageBytes = 2048
 
     static func encode(_ message: String) -> Bytes {
-        var message = message
-        return message.withUTF8 { text in
-            let text = UnsafeRawBufferPointer(text).prefix(maxMessageBytes)
-            var writer = ByteWriter(capacity: text.count + 16)
-            for byte in text {
-                if byte >= 0x20, byte <= 0x7e, byte != UInt8(ascii: "%") {
-                    writer.write(byte)
-                } else {
-                    writer.write(UInt8(ascii: "%"))
-                    writer.write(digit(byte >> 4))
-                    writer.write(digit(byte & 15))
-                }
-            }
-            return writer.finish()
-        }
+        Bytes(message.utf8.prefix(maxMessageBytes)).percentEncoded { 0x20...0x7e ~= $0 }
     }
 
-    /// The other way round. A broken escape stands for itself, and broken UTF-8 is repaired: a message that
-    /// cannot be read must not hide the status it came with.
+    /// A broken escape stands for itself, and broken UTF-8 is repaired: an unreadable message must not hide its status.
     static func decode(_ bytes: UnsafeRawBufferPointer) -> String {
-        var text: [UInt8] = []
-        text.reserveCapacity(bytes.count)
-        var offset = 0
-        while offset < bytes.count {
-            if bytes[offset] == UInt8(ascii: "%"), offset + 2 < bytes.count,
-                let high = value(bytes[offset + 1]), let low = value(bytes[offset + 2])
-            {
-                text.append(high << 4 | low)
-                offset += 3
-            } else {
-                text.append(bytes[offset])
-                offset += 1
-            }
-        }
-        return String(decoding: text, as: UTF8.self)
-    }
-
-    private static func digit(_ value: UInt8) -> UInt8 {
-        value < 10 ? UInt8(ascii: "0") + value : UInt8(ascii: "A") + value - 10
-    }
-
-    private static func value(_ digit: UInt8) -> UInt8? {
-        switch digit {
-        case UInt8(ascii: "0")...UInt8(ascii: "9"): digit - UInt8(ascii: "0")
-        case UInt8(ascii: "A")...UInt8(ascii: "F"): digit - UInt8(ascii: "A") + 10
-        case UInt8(ascii: "a")...UInt8(ascii: "f"): digit - UInt8(ascii: "a") + 10
-        default: nil
-        }
+        guard bytes.contains(UInt8(ascii: "%")) else { return String(decoding: bytes, as: UTF8.self) }
+        return String(decoding: Bytes(copying: bytes).percentDecoded.bytes.array, as: UTF8.self)
     }
 }
 

@@ -1,15 +1,13 @@
 import ArgumentParser
+import Base
 
 /// One or more values, separated by commas. Blanks around each are dropped.
 struct CommaList<Element: ExpressibleByArgument>: ExpressibleByArgument {
     private(set) var values: [Element] = []
 
     init?(argument: String) {
-        for part in argument.split(separator: ",") {
-            var text = part.drop(while: \.isWhitespace)
-            while text.last?.isWhitespace == true { text.removeLast() }
-            guard !text.isEmpty else { continue }
-            guard let value = Element(argument: String(text)) else { return nil }
+        for text in argument.split(separator: ",").map(\.trimmed) where !text.isEmpty {
+            guard let value = Element(argument: text) else { return nil }
             values.append(value)
         }
         if values.isEmpty { return nil }

@@ -151,16 +151,11 @@ struct V2Tree: Decodable {
 
     subscript(name: String) -> V2Tree? { children?[name] }
 
-    /// In Unix nanoseconds. Go writes the year 1 for none, and up to nine digits after the point, which `Date` would round.
+    /// In Unix nanoseconds. Go writes the year 1 for none, and up to nine digits after the point.
     var expiresAt: Int64? {
-        guard let expiry else { return nil }
-        let whole = expiry.prefix { $0 != "." }
-        let rest = expiry.dropFirst(whole.count + 1)
-        let fraction = rest.prefix { $0.isNumber }
-        guard let date = try? Date(String(whole + rest.dropFirst(fraction.count)), strategy: .iso8601),
-            (1..<9e9).contains(date.timeIntervalSince1970), let nanoseconds = Int64((fraction + "000000000").prefix(9))
-        else { return nil }
-        return Int64(date.timeIntervalSince1970) * 1_000_000_000 + nanoseconds
+        guard let expiry, let ms = try? WallTime.parse(expiry), (1_000..<9_000_000_000_000).contains(ms) else { return nil }
+        let fraction = expiry.drop { $0 != "." }.dropFirst().prefix(while: \.isNumber)
+        return Int64((fraction + "000000000").prefix(9)).map { Int64(ms / 1_000) * 1_000_000_000 + $0 }
     }
 
     /// Nil if the file is missing or damaged.

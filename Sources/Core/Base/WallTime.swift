@@ -1,4 +1,4 @@
-/// Times as people write them, and as milliseconds since 1970.
+/// Times as people write them, and as milliseconds since 1970. Foundation accepts 31 February, and misprints milliseconds.
 public enum WallTime {
     public enum Fault: Error, Equatable {
         case malformed
