@@ -92,15 +92,15 @@ struct Command: ParsableCommand {
     @Option(
         help: ArgumentHelp(
             "Memory budget, such as 4GiB. The quota and all buffers derive from it. Default: the smallest of the cgroup limit, the "
-                + "resource limits and RAM.", valueName: "size"))
-    var memory: ByteSize?
+                + "resource limits and RAM.", valueName: "size"), transform: Quantity.size)
+    var memory: Int?
 
     @Option(
         help: ArgumentHelp(
             "Store size at which writes that add data are refused. The smallest quota among the voters applies. Default: derived "
                 + "from --memory.",
-            valueName: "size"))
-    var quota: ByteSize?
+            valueName: "size"), transform: Quantity.size)
+    var quota: Int?
 
     @Option(
         parsing: .unconditional,
@@ -112,13 +112,16 @@ struct Command: ParsableCommand {
     @OptionGroup var retention: RetentionFlags
     @OptionGroup var archive: ArchiveFlags
 
-    @Option(help: ArgumentHelp("Largest value, up to 15MiB. Default: --max-request-size, or 1536KiB.", valueName: "size"))
-    var maxValueSize: ByteSize?
+    @Option(
+        help: ArgumentHelp("Largest value, up to 15MiB. Default: --max-request-size, or 1536KiB.", valueName: "size"),
+        transform: Quantity.size)
+    var maxValueSize: Int?
 
     @Option(
         help: ArgumentHelp(
-            "Largest write request on every API, up to 15MiB. Default: 1536KiB on etcd's API, 5MiB on the native one.", valueName: "size"))
-    var maxRequestSize: ByteSize?
+            "Largest write request on every API, up to 15MiB. Default: 1536KiB on etcd's API, 5MiB on the native one.", valueName: "size"),
+        transform: Quantity.size)
+    var maxRequestSize: Int?
 
     @Option(
         help: ArgumentHelp(
@@ -128,24 +131,24 @@ struct Command: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Minimum log growth between snapshots, in bytes, KiB or MiB. Applies while the data directory stays below 128 MiB "
-                + "or 2.7 times the store size.", valueName: "size"))
-    var snapshotAfter: ByteSize?
+            "Minimum log growth between snapshots, such as 64MiB. Applies while the data directory stays below 128 MiB "
+                + "or 2.7 times the store size.", valueName: "size"), transform: Quantity.size)
+    var snapshotAfter: Int?
 
     @Option(help: ArgumentHelp("Time for one full integrity check of the log and the snapshot, such as 12h.", valueName: "time"))
-    var scrubPeriod = Duration(interval: ReplicaLimits().scrubPeriod)
+    var scrubPeriod = ReplicaLimits().scrubPeriod.text
 
     @Option(help: ArgumentHelp("Time between progress notifications to idle etcd watches that request them.", valueName: "time"))
-    var watchProgressInterval = Duration(interval: MemberOptions().watchProgressInterval)
+    var watchProgressInterval = MemberOptions().watchProgressInterval.text
 
     @Option(help: ArgumentHelp("Time between leader heartbeats, such as 50ms.", valueName: "time"))
-    var heartbeat = Duration(interval: .milliseconds(50))
+    var heartbeat = "50ms"
 
     @Option(
         help: ArgumentHelp(
             "Minimum time without a heartbeat before a member starts an election, such as 500ms. Applies to a hung or "
                 + "partitioned leader; a leader whose process exits is replaced at once.", valueName: "time"))
-    var electionTimeout = Duration(interval: .milliseconds(500))
+    var electionTimeout = "500ms"
 
     @Option(help: ArgumentHelp("Audit log of user and membership changes, sign-ins and denied requests.", valueName: "file|syslog"))
     var auditLog: String?
@@ -201,6 +204,28 @@ struct Command: ParsableCommand {
             "Give root the password of --root-password-file, and end its tokens. Acts once for each value, such as a date.",
             valueName: "text"))
     var resetRootPassword: String?
+
+    /// ArgumentParser shows no default for an option with a `transform`, so the durations that have one are strings.
+    func validate() throws {
+        var options = MemberOptions()
+        do { try applyDurations(to: &options) } catch { throw ValidationError(error.description) }
+    }
+
+    private func applyDurations(to options: inout MemberOptions) throws(StartFailure) {
+        func read(_ text: String, _ flag: String, in range: ClosedRange<Interval>) throws(StartFailure) -> Interval {
+            do { return try Interval(parsing: text, in: range, bareSeconds: false) } catch {
+                throw .usage("invalid duration '\(text)' for \(flag): \(error)")
+            }
+        }
+        let periods = Interval.milliseconds(1)...Interval.days(366)
+        let thresholds = Interval.zero...Quantity.durations.upperBound
+        options.replicaLimits.scrubPeriod = try read(scrubPeriod, "--scrub-period", in: periods)
+        options.heartbeatInterval = try read(heartbeat, "--heartbeat", in: periods)
+        options.electionTimeout = try read(electionTimeout, "--election-timeout", in: periods)
+        options.watchProgressInterval = try read(watchProgressInterval, "--watch-progress-interval", in: Quantity.durations)
+        options.slow.request = try read(log.slowRequest, "--slow-request", in: thresholds)
+        options.slow.apply = try read(log.slowApply, "--slow-apply", in: thresholds)
+    }
 
     /// This value holds the flags alone. `Settings` adds the environment and the file.
     func run() throws {
@@ -289,29 +314,22 @@ struct Command: ParsableCommand {
         options.join = join
         options.isLearner = learner
         try membership.apply(to: &options)
-        options.maxValueSize = maxValueSize?.bytes
-        options.maxRequestSize = maxRequestSize?.bytes
+        options.maxValueSize = maxValueSize
+        options.maxRequestSize = maxRequestSize
         options.maxTransactionOperations = maxTxnOps
-        options.quota = quota?.bytes
+        options.quota = quota
         options.ioThreads = ioThreads
         try retention.apply(to: &options)
         try archive.apply(to: &options)
         if let memory {
-            guard memory.bytes >= MemoryBudget.leastBytes else { throw .usage("--memory must be at least 64 MiB") }
-            options.memory = MemoryBudget(bytes: memory.bytes)
+            guard memory >= MemoryBudget.leastBytes else { throw .usage("--memory must be at least 64 MiB") }
+            options.memory = MemoryBudget(bytes: memory)
         }
-        for (flag, time) in [("scrub-period", scrubPeriod), ("heartbeat", heartbeat), ("election-timeout", electionTimeout)] {
-            guard time.interval <= .seconds(366 * 86_400) else { throw .usage("--\(flag) must be at most 366d") }
-        }
-        options.replicaLimits.scrubPeriod = scrubPeriod.interval
         if let snapshotAfter {
-            options.replicaLimits.snapshotLogBytes = snapshotAfter.bytes
+            options.replicaLimits.snapshotLogBytes = snapshotAfter
             options.replicaLimits.leastDiskBytes = 0
         }
-        options.heartbeatInterval = heartbeat.interval
-        options.electionTimeout = electionTimeout.interval
-        options.watchProgressInterval = watchProgressInterval.interval
-        (options.slow.request, options.slow.apply) = (log.slowRequest.interval, log.slowApply.interval)
+        try applyDurations(to: &options)
         options.enableFaults = enableFaults
         options.readyzRequiresVoter = readyzRequiresVoter
         options.isInsecure = insecure

@@ -202,8 +202,11 @@ struct GrammarTests {
             ),
             ("get k --at 0", "--at must be an integer of at least 1, not '0'", nil),
             ("compact all", "compact: a revision must be an integer, not 'all'", nil),
-            ("history --age ten", "--age takes a duration such as 10m or 7d, up to 366d, not 'ten'", nil),
-            ("history --bytes 1GB", "--bytes takes a size like 512MiB or 1GiB, not '1GB'", nil),
+            (
+                "history --age ten",
+                "invalid duration 'ten' for --age: write a number and a unit (ms, s, m, h or d), such as 500ms or 1h30m", nil
+            ),
+            ("history --bytes 1.5", "invalid size '1.5' for --bytes: it must be a whole number of bytes", nil),
             (
                 "history --bytes 1KiB", "history: history size must be 1 MiB to 1 TiB, or 0 to keep no history, not 1024 bytes", nil
             ),
@@ -212,7 +215,7 @@ struct GrammarTests {
             ("if --list value k < a", "if: lists support only = and !=", nil),
             ("request_log --from x", "--from must be an integer of at least 1, not 'x'", nil),
             ("request_log --from", "--from needs a value: --from I", nil),
-            ("get k --timeout 5x", "--timeout takes a duration such as 5s or 500ms, not '5x'", nil),
+            ("get k --timeout 25h", "invalid duration '25h' for --timeout: it must be from 1ns to 1d", nil),
             ("get --consistency strong k", "--consistency must be linearizable, lease or local, not 'strong'", nil),
             ("get k --output xml", "--output must be text or json, not 'xml'", nil),
             (

@@ -46,7 +46,10 @@ struct ProgramTests {
         "Wrong usage",
         arguments: [
             (["--bogus", "get", "k"], "unknown option --bogus"), (["--timeuot", "5s"], "unknown option --timeuot"),
-            (["--timeout", "soon", "get", "k"], "--timeout takes a duration such as 5s or 500ms, not 'soon'"),
+            (
+                ["--timeout", "soon", "get", "k"],
+                "invalid duration 'soon' for --timeout: write a number and a unit (ms, s, m, h or d), such as 500ms or 1h30m"
+            ),
             (["--output", "xml", "get", "k"], "--output must be text or json, not 'xml'"),
             (["--endpoints", "nowhere", "ping"], "--endpoints: 'nowhere' has no port: write HOST:PORT, as in 127.0.0.1:7401"),
             (["lob"], "unknown command 'lob'"),

@@ -108,32 +108,7 @@ struct ShellWordsTests {
 @Suite("Durations")
 struct DurationTests {
     @Test(
-        "Lengths of time are read with their unit",
-        arguments: [
-            ("5s", Interval.seconds(5)), ("500ms", .milliseconds(500)), ("1.5s", .milliseconds(1500)), ("2m", .seconds(120)),
-            ("1h", .seconds(3600)), ("100us", .microseconds(100)), ("7ns", Interval(nanoseconds: 7)),
-        ])
-    func reads(text: String, expected: Interval) { #expect(Durations.parse(text) == expected) }
-
-    @Test("Everything else is refused", arguments: ["", "0", "1m30", "s", "0s", "-1s", "1.2.3s", "5 s", "5sec", "9999h", "nan", "٣s"])
-    func refuses(text: String) { #expect(Durations.parse(text) == nil) }
-
-    @Test("A longer one is read where it is allowed, and shown in whole units")
-    func long() {
-        #expect(Durations.parse("7d") == nil && Durations.parse("7d", hours: 200) == .seconds(7 * 86_400))
-        let shown = [600_000, 90_000, 86_400_000, 1_500, 0].map { Durations.whole(milliseconds: $0) }
-        #expect(shown == ["10m", "90s", "1d", "1500ms", "0ms"])
-    }
-
-    @Test("Sizes are read and shown in whole units")
-    func sizes() {
-        let known: [(String, UInt64)] = [("1GiB", 1 << 30), ("512MiB", 512 << 20), ("3KiB", 3_072), ("7", 7), ("0", 0), ("2TiB", 2 << 40)]
-        for (text, bytes) in known { #expect(Sizes.parse(text) == bytes && Sizes.short(bytes) == text) }
-        for text in ["", "GiB", "1.5GiB", "1GB", "-1", "1 GiB", "99999999999TiB"] { #expect(Sizes.parse(text) == nil, "\(text)") }
-    }
-
-    @Test(
-        "They are shown with three digits",
+        "Measured times are shown with three digits",
         arguments: [(412, "412 ns"), (41_200, "41.2 µs"), (412_000, "0.41 ms"), (12_345_678, "12.3 ms"), (1_204_000_000, "1.20 s")]
             as [(UInt64, String)])
     func shows(ns: UInt64, expected: String) { #expect(Durations.text(Interval(nanoseconds: ns)) == expected) }

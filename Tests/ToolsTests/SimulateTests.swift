@@ -53,7 +53,10 @@ struct SimulateTests {
             ("--kind laws --members 3", "--members, --faults, --duration, --appends and --archive apply only to --kind storm"),
             ("--ordinary", "--ordinary needs a bug: --sabotage NAME"),
             ("--faults fire", "--faults takes any of network, process, disk, membership, or none, not 'fire'"),
-            ("--duration soon", "--duration takes a length of time like 120s or 2m, not 'soon'"),
+            (
+                "--duration soon",
+                "invalid duration 'soon' for --duration: write a number and a unit (ms, s, m, h or d), such as 500ms or 1h30m"
+            ),
             ("--sabotage vote-twcie", "unknown bug 'vote-twcie'"),
             ("--uproot", "--uproot needs a bug: --sabotage NAME"),
             ("--only-faults 0", "--only-faults takes numbers from 1, like 3,7-9, or none; not '0'"),

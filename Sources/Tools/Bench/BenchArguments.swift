@@ -52,7 +52,7 @@ struct BenchArguments: Tool {
     @Option(help: "The kind of load.") var workload = Workload.simple
     @Option(help: "Number of connections (default: 10; kubernetes: 3).") var clients: Int?
     @Option(help: "Requests in flight on each connection (default: 10; kubernetes: 32).") var inflight: Int?
-    @Option(help: "Value size in bytes (default: 256), or a range of pod sizes (kubernetes: 2KiB..8KiB).") var valueSize: String?
+    @Option(help: "Value size, such as 4KiB (default: 256), or a range of pod sizes (kubernetes: 2KiB..8KiB).") var valueSize: String?
     @Option(help: "Number of distinct keys (default: 1000), or of pods (kubernetes: 10000).") var keys: Int?
     @Option(help: "Duration in seconds.") var seconds = 10.0
     @Option(help: "Random seed for choosing keys.") var seed: UInt64 = 1
@@ -88,10 +88,7 @@ struct BenchArguments: Tool {
         if workload == .kubernetes {
             (settings.clients, settings.inflight, settings.keys) = (3, 32, 10_000)
         } else if let valueSize {
-            guard let size = Int(valueSize) ?? Sizes.parse(valueSize).map(Int.init(clamping:)) else {
-                throw UsageError("--value-size takes a size such as 256 or 4KiB, not '\(valueSize)'")
-            }
-            settings.valueSize = size
+            settings.valueSize = try Sizes.parse(valueSize, of: "--value-size")
         }
         settings.clients = clients ?? settings.clients
         settings.inflight = inflight ?? settings.inflight
@@ -105,23 +102,19 @@ struct BenchArguments: Tool {
     }
 
     func kubernetesSettings(_ common: BenchSettings) throws(UsageError) -> KubernetesSettings {
-        func duration(_ text: String, of option: String) throws(UsageError) -> Interval {
-            if let interval = Durations.parse(text) { return interval }
-            throw UsageError("\(option) takes a duration such as 10s, up to 24h, not '\(text)'", hint: Durations.hint(for: text))
-        }
         var settings = KubernetesSettings(common: common, rate: kubernetes.rate, keeps: kubernetes.keep)
         settings.watchers = kubernetes.watchers ?? settings.watchers
         if let prefix = kubernetes.prefix { settings.prefix = prefix.hasSuffix("/") ? prefix : prefix + "/" }
-        if let text = kubernetes.maxOutage { settings.maxOutage = try duration(text, of: "--max-outage") }
+        if let text = kubernetes.maxOutage { settings.maxOutage = try Interval(text, of: "--max-outage") }
         if let text = kubernetes.compactEvery {
-            settings.compaction = ["never", "0"].contains(text.lowercased()) ? .never : .every(try duration(text, of: "--compact-every"))
+            settings.compaction = ["never", "0"].contains(text.lowercased()) ? .never : .every(try Interval(text, of: "--compact-every"))
         }
         if let valueSize {
-            let bounds = valueSize.split(separator: "..", maxSplits: 1, omittingEmptySubsequences: false).map { Sizes.parse(String($0)) }
-            guard let least = bounds.first ?? nil, let most = bounds.last ?? nil, least <= most else {
-                throw UsageError("--value-size takes a size or a range such as 2KiB..8KiB, not '\(valueSize)'")
-            }
-            settings.podSizes = Int(clamping: least)...Int(clamping: most)
+            let bounds = valueSize.split(separator: "..", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+            let least = try Sizes.parse(bounds[0], of: "--value-size")
+            let most = try Sizes.parse(bounds[bounds.count - 1], of: "--value-size")
+            guard least <= most else { throw UsageError("--value-size takes a size or a range such as 2KiB..8KiB, not '\(valueSize)'") }
+            settings.podSizes = least...most
         }
         try settings.check()
         return settings

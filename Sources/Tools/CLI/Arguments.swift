@@ -254,10 +254,7 @@ extension Grammar.Connection {
             let list = try EndpointList(value, of: name)
             (endpoints, needsTLS) = (list.endpoints, list.needsTLS)
         case "--timeout":
-            guard let interval = Durations.parse(value) else {
-                throw UsageError("--timeout takes a duration such as 5s or 500ms, not '\(value)'", hint: Durations.hint(for: value))
-            }
-            timeout = interval
+            timeout = try Interval(value, of: name)
         case "--output":
             guard let format = OutputFormat(named: value) else {
                 throw UsageError("--output must be text or json, not '\(value)'")

@@ -132,10 +132,7 @@ package struct Grammar: Sendable {
         case "events":
             try arguments.expect(0...0)
             guard let text = try arguments.text("--since") else { return .request(.events(within: nil)) }
-            guard let span = Durations.parse(text, hours: 365 * 24) else {
-                throw UsageError("--since takes a duration such as 10m, not '\(text)'", hint: Durations.hint(for: text))
-            }
-            return .request(.events(within: span))
+            return .request(.events(within: try Interval(text, of: "--since", to: .days(365), bareSeconds: false)))
         case "connect":
             // Also as `change address HOST PORT`.
             try arguments.expect(1...2)
@@ -284,15 +281,10 @@ package struct Grammar: Sendable {
         try arguments.expect(0...0)
         var change = HistoryChange()
         if let age = try arguments.text("--age") {
-            guard let interval = ["0", "off", "none"].contains(age.lowercased()) ? .zero : Durations.parse(age, hours: 366 * 24) else {
-                throw UsageError("--age takes a duration such as 10m or 7d, up to 366d, not '\(age)'", hint: Durations.hint(for: age))
-            }
-            change.ageMs = interval.milliseconds
+            let isOff = ["off", "none"].contains(age.lowercased())
+            change.ageMs = isOff ? 0 : try Interval(age, of: "--age", from: .zero, to: .days(366), bareSeconds: false).milliseconds
         }
-        if let size = try arguments.text("--bytes") {
-            guard let bytes = Sizes.parse(size) else { throw UsageError("--bytes takes a size like 512MiB or 1GiB, not '\(size)'") }
-            change.bytes = bytes
-        }
+        if let size = try arguments.text("--bytes") { change.bytes = UInt64(try Sizes.parse(size, of: "--bytes")) }
         if let refusal = change.refusal { throw UsageError("history: \(refusal.message)") }
         return change == HistoryChange() ? .history : .setHistory(change)
     }

@@ -39,12 +39,9 @@ enum LeaseOrder: Equatable, Sendable {
     }
 
     static func timeToLive(_ word: Bytes, _ place: String) throws(UsageError) -> Interval {
-        guard let ttl = Durations.parse(word.utf8String ?? "", hours: 365 * 24), Lease.timesToLive.contains(ttl.milliseconds) else {
-            throw UsageError(
-                "\(place) takes a time to live from 1s to 365d, like 30s or 12h, not '\(word)'",
-                hint: Durations.hint(for: word.utf8String ?? ""))
-        }
-        return ttl
+        let range = Lease.timesToLive
+        return try Interval(
+            word.utf8String ?? "\(word)", of: place, from: .milliseconds(range.lowerBound), to: .milliseconds(range.upperBound))
     }
 }
 
@@ -75,7 +72,7 @@ extension Runner {
             case .ended: return lost(id, "lease \(id) expired or was revoked; its keys were deleted")
             case .outOfTouch:
                 return Printed(
-                    errors: "no member responded for \(Durations.whole(milliseconds: lease.ttlMs)): lease \(id) may have expired\n",
+                    errors: "no member responded for \(Interval.milliseconds(lease.ttlMs).text): lease \(id) may have expired\n",
                     code: .noAnswer)
             case .cancelled: return Printed()
             }
@@ -90,12 +87,12 @@ extension Runner {
                 return Printed(line: JSONText.of(Self.members(lease) + told).text)
             }
             let left = Durations.text(.milliseconds(lease.leftMs))
-            let head = Printed(line: "\(left) left of \(Durations.whole(milliseconds: lease.ttlMs))")
+            let head = Printed(line: "\(left) left of \(Interval.milliseconds(lease.ttlMs).text)")
             return Printed(output: head.output + ResultPrinter(style).keys(keys))
         case .list:
             let leases = try await client.leases()
             if style == .json { return Printed(line: JSONText.of([("leases", leases.map { JSONText.of(Self.members($0)) })]).text) }
-            return Printed(lines: leases.map { "\($0.id)  \(Durations.whole(milliseconds: $0.ttlMs))" })
+            return Printed(lines: leases.map { "\($0.id)  \(Interval.milliseconds($0.ttlMs).text)" })
         }
     }
 

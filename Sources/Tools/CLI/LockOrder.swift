@@ -31,16 +31,13 @@ struct LockOrder: Equatable, Sendable {
         if let ttl = arguments.values["--ttl"] { self.ttl = try LeaseOrder.timeToLive(ttl, "--ttl") }
         guard let text = try arguments.text("--wait") else { return }
         guard value != nil else { throw UsageError("elect: --wait is for a candidate, which needs a VALUE") }
-        wait = ["0", "0s", "0ms"].contains(text) ? .zero : Durations.parse(text, hours: 365 * 24)
-        guard wait != nil else {
-            throw UsageError("--wait takes 0 or a duration such as 30s, not '\(text)'", hint: Durations.hint(for: text))
-        }
+        wait = try Interval(text, of: "--wait", from: .zero, to: .days(365))
     }
 
     func explanation(of loss: LockLoss) -> String {
         switch loss {
         case .outOfTouch:
-            "no member responded for \(Durations.whole(milliseconds: ttl.milliseconds)): another client may hold \(name) by now"
+            "no member responded for \(ttl.text): another client may hold \(name) by now"
         case .ended: "\(name) is lost: its lease expired or its key was deleted"
         }
     }

@@ -358,7 +358,8 @@ extension UpArguments: Tool {
     private func memoryShare(of members: Int) throws(UsageError) -> UInt64 {
         let least = UInt64(MemoryBudget.leastBytes)
         guard let memory else { return max(UInt64(MemoryBudget.detected().bytes / members), least) }
-        guard let total = Sizes.parse(memory), total / UInt64(members) >= least else {
+        let total = UInt64(try Sizes.parse(memory, of: "--memory"))
+        guard total / UInt64(members) >= least else {
             throw UsageError("--memory takes a size like 3GiB, with at least \(Sizes.short(least)) for each member, not '\(memory)'")
         }
         return total / UInt64(members)

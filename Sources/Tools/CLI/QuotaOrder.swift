@@ -45,13 +45,7 @@ enum QuotaOrder: Equatable, Sendable {
         var quota = PrefixQuota(try arguments.prefixToChange(after: 1), isForEach: arguments.flags.contains("--each"))
         quota.keys = try arguments.number("--keys", from: 0).map { Int(clamping: $0) }
         quota.requests = try arguments.number("--requests", from: 1).map { Int(clamping: $0) }
-        if let text = arguments.values["--bytes"] {
-            // Kubernetes writes 100Mi.
-            guard let bytes = Sizes.parse(text.keyword) ?? Sizes.parse(text.keyword + "b") else {
-                throw UsageError("--bytes takes a size like 512KiB, 100MiB or 2GiB, not '\(text)'")
-            }
-            quota.bytes = Int(clamping: bytes)
-        }
+        if let text = try arguments.text("--bytes") { quota.bytes = try Sizes.parse(text, of: "--bytes") }
         guard !quota.isRemoval else { throw UsageError("quota set needs --bytes, --keys or --requests") }
         guard quota.prefix.array.last != UInt8(ascii: "*") else {
             throw UsageError("quota set takes a prefix, not a pattern", hint: "leave out the *, and add --each to limit each folder")

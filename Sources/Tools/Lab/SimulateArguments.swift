@@ -55,13 +55,7 @@ struct SimulateArguments: ParsableCommand {
         recipe.kind = try runKind()
         recipe.members = try memberCount()
         recipe.groups = try groups()
-        if let duration {
-            guard let storm = Durations.parse(duration) else {
-                throw UsageError(
-                    "--duration takes a length of time like 120s or 2m, not '\(duration)'", hint: Durations.hint(for: duration))
-            }
-            recipe.storm = storm
-        }
+        if let duration { recipe.storm = try Interval(duration, of: "--duration") }
         recipe.bug = try bug()
         recipe.isUprooted = uproot
         recipe.isOrdinary = ordinary

@@ -42,7 +42,7 @@ extension Recipe {
             let names = FaultGroups.named.filter { groups.contains($0.group) }.map(\.name)
             words += ["--faults", names.isEmpty ? "none" : names.joined(separator: ",")]
         }
-        if let storm { words += ["--duration", Durations.short(storm)] }
+        if let storm { words += ["--duration", storm.text] }
         if let onlyFaults { words += ["--only-faults", onlyFaults.isEmpty ? "none" : Self.ranges(onlyFaults)] }
         return words.joined(separator: " ")
     }

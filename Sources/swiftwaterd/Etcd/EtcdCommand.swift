@@ -22,7 +22,7 @@ enum EtcdCommand {
     private static func run(_ arguments: EtcdArguments, environment: [String: String]) throws {
         if arguments.asksForHelp { return print(EtcdHelp.text) }
         if arguments.isOn("version") { return print(EtcdHelp.version) }
-        let memory = environment[Setting.variable(for: "memory")].flatMap(ByteSize.init(argument:)).map { MemoryBudget(bytes: $0.bytes) }
+        let memory = environment[Setting.variable(for: "memory")].flatMap { try? MemoryBudget(bytes: Quantity.size($0)) }
         if arguments.isOn("dry-run") || arguments["dry-run-from"] != nil {
             var dryRun = DryRun(try EtcdSettings(arguments, environment: environment), environment, memory: memory ?? .detected())
             exit(dryRun.run(from: arguments["dry-run-from"]) ? 0 : 1)

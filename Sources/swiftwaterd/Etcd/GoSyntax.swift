@@ -1,3 +1,5 @@
+import Base
+
 /// Values as Go's `flag` package reads them.
 enum GoSyntax {
     static func bool(_ text: String) -> Bool? {
@@ -16,20 +18,12 @@ enum GoSyntax {
         return sign * Int(clamping: magnitude)
     }
 
-    /// A duration, such as 300ms, 1.5h or 2h45m.
+    /// A duration, such as 300ms, 1.5h or 2h45m. Go allows a sign, but neither days nor capitals.
     static func nanoseconds(_ text: String) -> Int? {
-        let units: [Substring: Double] = ["ns": 1, "us": 1e3, "\u{b5}s": 1e3, "\u{3bc}s": 1e3, "ms": 1e6, "s": 1e9, "m": 60e9, "h": 3600e9]
-        var (sign, rest) = splitSign(text)
-        if rest == "0" { return 0 }
-        var total = 0.0
-        repeat {
-            let number = rest.prefix { $0.isNumber || $0 == "." }
-            let name = rest[number.endIndex...].prefix(while: \.isLetter)
-            guard let count = Double(number), let unit = units[name] else { return nil }
-            total += count * unit
-            rest = rest[name.endIndex...]
-        } while !rest.isEmpty
-        return Int(exactly: total.rounded()).map { sign * $0 }
+        let (sign, rest) = splitSign(text)
+        guard !rest.contains(where: { $0 == "d" || $0.isUppercase }) else { return nil }
+        let interval = try? Interval(parsing: String(rest), in: .zero...Interval(nanoseconds: UInt64(Int.max)), bareSeconds: false)
+        return interval.map { sign * Int($0.nanoseconds) }
     }
 
     private static func splitSign(_ text: String) -> (Int, Substring) {

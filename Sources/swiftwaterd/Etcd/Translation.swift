@@ -78,7 +78,9 @@ struct Translation {
     }
 
     /// Rounds up to milliseconds, and caps at the longest native duration.
-    private static func duration(_ interval: Interval) -> Duration { Duration(interval: min(interval, Duration.longest)) }
+    private static func duration(_ interval: Interval) -> String {
+        Interval.milliseconds(min(interval, Quantity.durations.upperBound).milliseconds).text
+    }
 
     // MARK: Cluster
 

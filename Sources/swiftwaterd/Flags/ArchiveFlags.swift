@@ -9,11 +9,14 @@ struct ArchiveFlags: ParsableArguments {
             "Continuously archive the store to file:///directory or s3://bucket/prefix. Give every member the same one.", valueName: "url"))
     var archive: String?
 
-    @Option(help: ArgumentHelp("With --archive: how far back a restore can go. Default: 7d.", valueName: "time"))
-    var archiveRetention: Duration?
+    @Option(
+        help: ArgumentHelp("With --archive: how far back a restore can go. Default: 7d.", valueName: "time"), transform: Quantity.duration)
+    var archiveRetention: Interval?
 
-    @Option(help: ArgumentHelp("With --archive: the time between uploads, from 100ms to 1h. Default: 1s.", valueName: "time"))
-    var archiveInterval: Duration?
+    @Option(
+        help: ArgumentHelp("With --archive: the time between uploads, from 100ms to 1h. Default: 1s.", valueName: "time"),
+        transform: Quantity.duration)
+    var archiveInterval: Interval?
 
     @Option(
         help: ArgumentHelp(
@@ -32,9 +35,9 @@ struct ArchiveFlags: ParsableArguments {
             guard !archiveRestore else { throw .usage("--archive-restore requires --archive") }
             return
         }
-        let retention = archiveRetention?.interval ?? ArchiveOptions.defaultRetention
+        let retention = archiveRetention ?? ArchiveOptions.defaultRetention
         guard retention >= .seconds(1) else { throw .usage("--archive-retention must be at least 1s") }
-        let interval = archiveInterval?.interval ?? ArchiveOptions.defaultInterval
+        let interval = archiveInterval ?? ArchiveOptions.defaultInterval
         guard interval >= .milliseconds(100), interval <= .seconds(3_600) else {
             throw .usage("--archive-interval must be from 100ms to 1h")
         }

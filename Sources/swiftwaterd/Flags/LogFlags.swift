@@ -16,10 +16,10 @@ struct LogFlags: ParsableArguments {
     var logOutputs = "stderr"
 
     @Option(help: ArgumentHelp("Log requests that take this long; 0 for all.", valueName: "time"))
-    var slowRequest = Threshold(SlowThresholds().request)
+    var slowRequest = SlowThresholds().request.text
 
     @Option(help: ArgumentHelp("Also log writes that take this long to apply, and reads that take this long to answer.", valueName: "time"))
-    var slowApply = Threshold(SlowThresholds().apply)
+    var slowApply = SlowThresholds().apply.text
 
     var files: [String] { logOutputs.listItems.filter { !["stderr", "stdout", "systemd/journal"].contains($0) } }
 
@@ -45,18 +45,4 @@ struct LogFlags: ParsableArguments {
         if outputs.isEmpty { outputs = [.plain(STDERR_FILENO)] }
         return MemberLog(member: member, style: logFormat, level: logLevel, outputs: outputs, flagNames: invocation.flagNames)
     }
-}
-
-/// A `Duration`, or 0.
-struct Threshold: ExpressibleByArgument, CustomStringConvertible {
-    let interval: Interval
-
-    init(_ interval: Interval) { self.interval = interval }
-
-    init?(argument: String) {
-        guard let interval = ["0", "0ms", "0s"].contains(argument) ? .zero : Duration(argument: argument)?.interval else { return nil }
-        self.init(interval)
-    }
-
-    var description: String { Duration(interval: interval).description }
 }

@@ -36,8 +36,10 @@ struct MembershipFlags: ParsableArguments {
     @Flag(help: "Let etcd's API make membership changes that endanger the quorum.")
     var skipReconfigCheck = false
 
-    @Option(help: ArgumentHelp("How long a peer must have been connected to count for that check. Default: any time.", valueName: "time"))
-    var reconfigSettleTime: Duration?
+    @Option(
+        help: ArgumentHelp("How long a peer must have been connected to count for that check. Default: any time.", valueName: "time"),
+        transform: Quantity.duration)
+    var reconfigSettleTime: Interval?
 
     @Flag(help: "Exit with status 0 once this member has been removed from its cluster.")
     var exitWhenRemoved = false
@@ -50,7 +52,7 @@ struct MembershipFlags: ParsableArguments {
         options.membership.clientURLs = advertiseClientUrls?.listItems ?? []
         options.membership.maxLearners = maxLearners ?? .max
         options.membership.checksQuorum = !skipReconfigCheck
-        options.membership.settleTime = reconfigSettleTime?.interval ?? .zero
+        options.membership.settleTime = reconfigSettleTime ?? .zero
         options.membership.exitsWhenRemoved = exitWhenRemoved
     }
 }

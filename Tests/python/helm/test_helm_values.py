@@ -56,7 +56,7 @@ def parent(rig):
     return path
 
 
-@pytest.mark.parametrize(("values", "setting"), [(APISIX, "compact-after: .?3600000ms"), (MILVUS, "election-timeout: .?2500ms")])
+@pytest.mark.parametrize(("values", "setting"), [(APISIX, "compact-after: .?1h"), (MILVUS, "election-timeout: .?2500ms")])
 def test_a_parents_values_give_valid_settings_and_render_the_same_every_time(rig, parent, values, setting):
     objects = render(rig, values={"etcd": values}, chart=parent)
     assert objects == render(rig, "--is-upgrade", values={"etcd": values}, chart=parent)
@@ -152,7 +152,7 @@ def test_only_an_installation_and_a_recovery_go_ahead_without_a_leader(rig, choi
 
 
 def test_the_alerts_are_the_packaged_ones_and_fire_for_this_release_alone(rig):
-    assert (CHART / "files/alerts.yml").read_text() == (ROOT / "packaging/monitoring/alerts.yml").read_text()
+    assert (CHART / "files/alerts.yml").samefile(ROOT / "packaging/monitoring/alerts.yml")
     objects = render(rig, "--set", "metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true")
     job = objects["PodMonitor", "db-swiftwater"]["spec"]["podMetricsEndpoints"][0]["relabelings"][0]["replacement"]
     (rig.directory / "rules.yml").write_text(yaml.dump(objects["PrometheusRule", "db-swiftwater"]["spec"]))

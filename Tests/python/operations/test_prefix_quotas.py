@@ -47,7 +47,7 @@ def test_a_full_prefix_refuses_writes_before_the_log_and_affects_nothing_else():
 
 
 @pytest.mark.parametrize("words, message", [
-    ("", "expected set PREFIX"), ("set a/", "needs --bytes, --keys or --requests"), ("set a/ --bytes 1.5GB", "a size like"),
+    ("", "expected set PREFIX"), ("set a/", "needs --bytes, --keys or --requests"), ("set a/ --bytes 1.5XB", "invalid size"),
     ("set a/ --keys -1", "at least 0"), ("set a/* --keys 1", "not a pattern"), ("remove a/ --keys 1", "are for quota set"),
     ("set a/ --requests 0", "at least 1"), ("set a/ --bytes 9999TiB", "must be from 0")])
 def test_mistakes_are_usage_errors(rig, words, message):

@@ -69,7 +69,7 @@ struct UserArguments: Tool {
                 "user add takes a name, not NAME:PASSWORD",
                 hint: "type the password when asked, or pipe it in; for a name with a colon, pass --no-password, then run user passwd")
         }
-        guard let bytes = Sizes.parse(bytes) else { throw UsageError("--bytes takes a size like 10MiB, not '\(bytes)'") }
+        let bytes = UInt64(try Sizes.parse(bytes, of: "--bytes"))
         let names = names.map(Bytes.init(utf8:))
         let request: Wire.AuthRequest
         switch action {

@@ -61,7 +61,7 @@ extension Lab {
         let skipped = after.leader.isEmpty ? 0 : after.term - before.term - 1
         let split =
             after.leader.isEmpty
-            ? "No leader within \(Durations.short(Self.electionPatience)): the election continues in term \(after.term)."
+            ? "No leader within \(Self.electionPatience.text): the election continues in term \(after.term)."
             : skipped == 0
                 ? "\(after.leader) won in term \(after.term) before the vote could split. Heal, and try again."
                 : "The vote was split: \(skipped == 1 ? "a term" : "\(skipped) terms") passed without a leader. Randomized "

@@ -145,14 +145,14 @@ package struct LogPrinter: Sendable {
     private static func option(_ lease: KeyLease) -> String {
         switch lease {
         case .granted(let id): "--lease \(id)"
-        case .own(let ttlMs): "--ttl \(Durations.whole(milliseconds: ttlMs))"
+        case .own(let ttlMs): "--ttl \(Interval.milliseconds(ttlMs).text)"
         }
     }
 
     /// What an entry does to leases.
     private static func typed(_ change: LeaseChange) -> String {
         switch change {
-        case .grant(let id, let ttlMs): "grant \(Durations.whole(milliseconds: ttlMs))" + (id == 0 ? "" : " as \(id)")
+        case .grant(let id, let ttlMs): "grant \(Interval.milliseconds(ttlMs).text)" + (id == 0 ? "" : " as \(id)")
         case .revoke(let id): "revoke \(id)"
         case .end(let ids): "end " + ids.prefix(commandLength).map { "\($0)" }.joined(separator: " ")
         }

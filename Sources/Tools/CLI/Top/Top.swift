@@ -34,9 +34,7 @@ struct TopArguments: Tool {
     }
 
     private func view() throws(UsageError) -> TopView {
-        guard let window = Durations.parse(window), (.seconds(1)...LoadReport.longest).contains(window) else {
-            throw UsageError("--window takes a duration from 1s to 15m, not '\(window)'", hint: Durations.hint(for: window))
-        }
+        let window = try Interval(window, of: "--window", from: .seconds(1), to: LoadReport.longest)
         var view = TopView(seconds: window.milliseconds / 1_000, limit: limit.map { $0 == 0 ? .max : Int(clamping: $0) })
         if let by {
             view.only = LoadReport.Dimension.allCases.first { [$0.rawValue, $0.plural].contains(by.lowercased()) }

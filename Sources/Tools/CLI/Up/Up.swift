@@ -143,13 +143,13 @@ package struct Up: Sendable {
                 members.hasLeader = true
                 print("The members are running and authentication is on: swiftwater --endpoints \(plan.members[0].address) login NAME")
             case .noLeader(let why):
-                print("No leader after \(Durations.short(Self.patience)): \(why)")
+                print("No leader after \(Self.patience.text): \(why)")
                 print("Their logs are in \(plan.directory)/*.log; Ctrl-C stops them all.")
             case .order(let order, let answer):
                 obey(order, answer, feed, &members)
             case .graceOver:
                 for (name, child) in members.running.sorted(by: { $0.key < $1.key }) {
-                    print("\(name) did not stop within \(Durations.short(Self.grace)): killed.")
+                    print("\(name) did not stop within \(Self.grace.text): killed.")
                     child.signal(SIGKILL)
                 }
             }

@@ -61,7 +61,7 @@ extension LabReportArguments: Tool {
             await reporter.close()
             return result
         }
-        guard let result else { throw Failure("not done within \(Durations.short(Self.reportPatience)): is the machine very busy?") }
+        guard let result else { throw Failure("not done within \(Self.reportPatience.text): is the machine very busy?") }
         return try result.get()
     }
 

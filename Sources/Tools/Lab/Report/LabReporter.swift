@@ -119,7 +119,7 @@ struct LabReporter: Sendable {
         while true {
             if let found = await look() { return found }
             guard Loop.now < deadline else {
-                throw Failure("not within \(Durations.short(Self.patience)): \(what)" + (rig.casualty().map { "; \($0)" } ?? ""))
+                throw Failure("not within \(Self.patience.text): \(what)" + (rig.casualty().map { "; \($0)" } ?? ""))
             }
             guard !Task.isCancelled else { throw Failure("the report was interrupted") }
             await sleep(.milliseconds(20))

@@ -67,17 +67,18 @@ extension RestoreTarget {
         let shown = "\(option) \(Quoting.word(Bytes(utf8: text)))"
         if words.last == "ago" {
             let units = ["second": "s", "sec": "s", "minute": "m", "min": "m", "hour": "h", "day": "d"]
-            let duration = words.dropLast().map { word in
-                let (number, unit) = (word.prefix { !$0.isLetter }, word.drop { !$0.isLetter })
-                return number + (units[String(unit.hasSuffix("s") ? unit.dropLast() : unit)] ?? String(unit))
+            let duration = text.split(whereSeparator: \.isWhitespace).dropLast().map { word in
+                let unit = word.drop { !$0.isLetter }
+                let name = unit.lowercased()
+                return String(word.dropLast(unit.count)) + (units[name.hasSuffix("s") ? String(name.dropLast()) : name] ?? String(unit))
             }.joined()
-            if let hint = Durations.hint(for: text.split(whereSeparator: \.isWhitespace).dropLast().joined()) {
-                throw UsageError("\(shown) is ambiguous", hint: hint)
+            do {
+                let age = try Interval(parsing: duration, in: Interval(nanoseconds: 1)...Interval.days(50 * 366), bareSeconds: false)
+                self = .time(nowMs - min(nowMs, age.milliseconds))
+            } catch {
+                throw error == .months
+                    ? UsageError("\(shown) is ambiguous", hint: "\(error)") : UsageError("\(shown) is not a time", hint: forms)
             }
-            guard duration.last?.isLetter == true, let age = Durations.parse(duration, hours: 24 * 366 * 50) else {
-                throw UsageError("\(shown) is not a time", hint: forms)
-            }
-            self = .time(nowMs - min(nowMs, age.milliseconds))
             return
         }
         let ms: UInt64
