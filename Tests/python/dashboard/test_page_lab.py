@@ -200,6 +200,16 @@ def test_a_member_is_timed_out_and_loses_a_message_by_keyboard(page, cluster):
     page.until(lambda: f"{name} drops its next 1 TimeoutNow" in page.text("#cuts"), "the order is listed")
 
 
+def test_the_labs_own_faults_are_named_as_such(page, cluster):
+    name = others(cluster, cluster.leader())[-1]
+    cluster.lab("drop", "--from", name, "--count", "999981", "TimeoutNow")
+    page.until(lambda: f"{name} drops every TimeoutNow" in page.text("#cuts"), lambda: page.text("#cuts"))
+    cluster.lab("partition", ",".join(others(cluster, name)), "/", name)
+    page.until(lambda: page.text("#advice").startswith("The lab has cut links"), lambda: page.text("#health"))
+    page.page.click("#heal")
+    page.until(lambda: "Reads and writes work" in page.text("#advice"), lambda: page.text("#health"))
+
+
 def test_the_last_member_that_runs_is_not_stopped_from_here(page, cluster):
     for name in cluster.names[1:]:
         cluster.of_process("stop", name)

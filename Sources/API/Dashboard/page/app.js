@@ -25,6 +25,8 @@ import { UsersView } from './users.js';
 const DRAW_MS = 100;
 const FRAME_MS = 30;
 
+const CUT_ADVICE = 'The lab has cut links, and only a connected majority can commit writes. To reconnect, choose Heal everything in Lab.';
+
 const may = await enter((refusal) => drawHealth({ ...notServing(refusal), remedies: remediesIn(refusal) }));
 const history = new History();
 const story = new Story();
@@ -107,7 +109,10 @@ function frame(now) {
     drawnAt = now;
     const health = new Health(history, clock.time);
     story.observe(clock.isNow ? health : new Health(history, clock.now));
-    drawHealth({ ...health, ...assessor.about(health) }, clock.isNow ? '' : ` at ${moment(health.time)}`);
+    const shown = { ...health, ...assessor.about(health) };
+    // The members take the lab's cuts for real faults, and would advise looking for the cause.
+    if (health.orderedCuts.length && health.answering.length && health.level !== 'healthy') shown.advice = CUT_ADVICE;
+    drawHealth(shown, clock.isNow ? '' : ` at ${moment(health.time)}`);
     views[chosen].draw?.(health);
   }
   views[chosen].animate?.(clock.time);

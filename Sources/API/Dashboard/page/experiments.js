@@ -4,6 +4,9 @@
 import { listed, number } from './dom.js';
 import { KEY, subject } from './step.js';
 
+// More messages than a member sends during an experiment.
+export const ALL_MESSAGES = 1_000_000;
+
 /**
  * @typedef {import('./step.js').StepRun} StepRun
  *
@@ -213,7 +216,7 @@ const uncommittedEntry = {
         const { lab } = run;
         const { leader } = cast;
         // Heartbeats still pass, so the leader stays in office however long the write takes to reach it.
-        await lab.order(leader, 'drop-next', { message: 'AppendEntries', count: 1_000_000 });
+        await lab.order(leader, 'drop-next', { message: 'AppendEntries', count: ALL_MESSAGES });
         const before = lab.state(leader)?.last_log_index ?? 0;
         cast.pending = run.write(leader, 'red');
         await run.until(() => (lab.state(leader)?.last_log_index ?? 0) > before, `${leader} appends no entry.`);

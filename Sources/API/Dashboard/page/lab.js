@@ -1,7 +1,7 @@
 // Faults on purpose, on members that were started for it, beside their effects: the ring, the logs and the events.
 
 import { $, attribute, h, note, number, text } from './dom.js';
-import { EXPERIMENTS } from './experiments.js';
+import { ALL_MESSAGES, EXPERIMENTS } from './experiments.js';
 import { LOOK_MS } from './feed.js';
 import { Guide } from './guide.js';
 import { Health } from './health.js';
@@ -141,7 +141,10 @@ export class LabView {
         if (link.drop_to || link.drop_from) { const pair = [name, link.peer].sort(); cuts.set(pair.join(), pair); }
         if (link.delay_ms) lines.push(`${name} to ${link.peer}: ${link.delay_ms} ms delay`);
       }
-      for (const drop of drops) lines.push(`${name} drops its next ${number(drop.count)} ${drop.message} to ${drop.peer || 'any member'}`);
+      for (const { count, message, peer } of drops) {
+        const which = count > ALL_MESSAGES / 2 ? 'every' : `its next ${number(count)}`;
+        lines.push(`${name} drops ${which} ${message} to ${peer || 'any member'}`);
+      }
     }
     this.history.cuts.add({ time: Date.now(), pairs: [...cuts.values()] });
     // As it is, whoever made it so; around an order, as it will be.
