@@ -2,6 +2,9 @@
 
 Each row gives the members' CPU time for one operation, and the slowest step. One client takes the steps in turn. The members have
 default settings and fsync. Only the rows "at a follower" have three members, and only the handshakes use TLS.
+
+Watches resume behind 50,000 changes to other keys. A row of resuming watches counts as one operation, and a fan-out as one for each
+watch.
 """
 
 import subprocess

@@ -2,6 +2,7 @@
 
 All watches are on keys of their own, at the leader of three members. After its kill they resume at the two others, from the revision at
 which they began. Half of the keys change before they resume, and half afterwards. Meanwhile two clients write other keys.
+The members use fsync and no TLS. The times include a single-threaded client in Python.
 """
 
 import json

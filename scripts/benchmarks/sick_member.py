@@ -3,6 +3,8 @@
 At each of three members, one client writes and another makes linearizable reads, with a pause after each request. A third client renews a
 lease of 5 s. A fault begins at the leader after a healthy period, and lasts to the end of the run. The table leaves out the first half of
 the fault, in which a cluster may react. A request that fails counts with its timeout of 3 s.
+
+A seccomp filter delays the syncs, and signals stop and continue the starved process.
 """
 
 import contextlib

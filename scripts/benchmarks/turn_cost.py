@@ -2,7 +2,7 @@
 
 The update is Kubernetes's: a compare-and-put of 4 KiB at the leader over mutual TLS, 100 times a second, with a watcher on each member.
 Under callgrind and strace the members' clocks run slower, so the counts include timers at their true share, also on a busy machine.
-Instructions are those of user space. Their limit holds on x86-64 only.
+Instructions are those of user space. Their limit holds on x86-64 only. System calls exclude sched_yield.
 """
 
 import collections

@@ -1,3 +1,5 @@
+// SwiftPM's embedInCode would turn every byte into a Swift literal, which adds about 100 s to an optimized build.
+
 #include "CPage.h"
 
 #pragma clang diagnostic ignored "-Wc23-extensions"

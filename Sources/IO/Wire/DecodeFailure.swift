@@ -80,7 +80,7 @@ extension Wire {
         }
     }
 
-    /// The longest key, in bytes: 64 KiB.
+    /// The longest key, in bytes: 64 KiB. Keys are limited because the tree's inner nodes store them too.
     public static let maxKeySize = 64 << 10
     /// The most operations in a transaction.
     public static let maxOperations = 10_000

@@ -4,6 +4,7 @@ import Dispatch
 import Glibc
 
 /// A process between `lock` and its command. It kills the command and all its descendants if `lock` dies, even by SIGKILL.
+/// `PR_SET_PDEATHSIG` would reach only the command, a process group would miss daemons, and a cgroup needs privileges.
 ///
 /// The guard is this program under another name, so that `pkill swiftwater` spares it. It notices the death by the end of a socket. On that
 /// socket it reports the command's ID, and later its wait status if descendants remain. Otherwise it exits with the command's code.
