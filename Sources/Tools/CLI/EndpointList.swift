@@ -12,20 +12,15 @@ package struct EndpointList: Equatable, Sendable {
 
     /// `option` names the source of `text` in an error.
     package init(_ text: String, of option: String) throws(UsageError) {
-        var (addresses, schemes) = ([Substring](), [String]())
-        for part in text.split(whereSeparator: { $0 == "," || $0.isWhitespace }) {
-            guard let separator = part.firstRange(of: "://") else {
-                addresses.append(part)
-                continue
-            }
-            schemes.append(part[..<separator.lowerBound].lowercased())
-            addresses.append(part[separator.upperBound...].dropLast(part.hasSuffix("/") ? 1 : 0))
-        }
+        let parts = text.split { $0 == "," || $0.isWhitespace }.map(String.init)
+        let schemes = parts.compactMap { part in part.firstRange(of: "://").map { part[..<$0.lowerBound].lowercased() } }
         if let other = schemes.first(where: { $0 != "http" && $0 != "https" }) {
             throw UsageError("\(option): a URL must start with http:// or https://, not \(other)://")
         }
         needsTLS = schemes.contains("https")
-        isPlain = !needsTLS && schemes.count == addresses.count
-        do { endpoints = try Endpoint.list(addresses.joined(separator: ",")) } catch { throw UsageError("\(option): \(error)") }
+        isPlain = !needsTLS && schemes.count == parts.count
+        do { endpoints = try Endpoint.list(parts.map(\.bareAddress).joined(separator: ",")) } catch {
+            throw UsageError("\(option): \(error)")
+        }
     }
 }

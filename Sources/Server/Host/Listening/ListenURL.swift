@@ -1,6 +1,7 @@
 public import Base
 
 /// `http://HOST:PORT` or `unix://PATH`; `https` and `unixs` add TLS.
+/// URLComponents would cut a socket's path at `#` or `?`, and decode `%` in it.
 public struct ListenURL: Sendable, Hashable, CustomStringConvertible {
     package enum Place: Hashable {
         case tcp(HostPort)
