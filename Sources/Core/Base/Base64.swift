@@ -1,4 +1,4 @@
-// Base 64 (RFC 4648, section 4).
+// Base 64 (RFC 4648, section 4). The core cannot use Foundation's, which also accepts text that is not canonical.
 
 private let base64Alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
 /// The value of each character; 64 for one outside the alphabet.

@@ -1,6 +1,7 @@
 import Base
 
 /// As much of XML as S3's answers need: elements by name, none of them nested in another of that name.
+/// A wrapper around an XML library would be as long.
 struct S3XML {
     private let bytes: ArraySlice<UInt8>
 
@@ -22,6 +23,7 @@ struct S3XML {
     }
 
     /// The text of the first element of that name.
+    /// A wrapper around an XML library would be as long.
     subscript(name: String) -> String? {
         all(name).first.map { element in
             let pieces = String(decoding: element.bytes, as: UTF8.self).split(separator: "&", omittingEmptySubsequences: false)
