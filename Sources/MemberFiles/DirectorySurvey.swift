@@ -37,7 +37,7 @@ package struct DirectorySurvey: Sendable {
             found.etcd = .databaseOnly
         }
         // etcd has made a new database while its own was moved away, so converting again could lose data.
-        if found.nested == .finishedDraft, !found.hasGuard, etcdGuard.isHalfInstalled { found.nested = .member }
+        if found.nested == .finishedDraft, !found.hasGuard, try etcdGuard.isHalfInstalled() { found.nested = .member }
         if case .refuse(let refusal) = found.verdict { throw StartFailure.identity(explain(refusal, isFlat: found.flat == .member)) }
         guard mayConvert || found.verdict != .convert else {
             throw StartFailure.identity("\(root) holds etcd's data: add --convert-etcd-data to start from it")
@@ -61,7 +61,7 @@ package struct DirectorySurvey: Sendable {
 
     private func guardState(beside found: DirectoryContents) throws -> DirectoryContents.Guard {
         guard found.flat == .member, guardRecord.exists else {
-            return etcdGuard.path.isFolder || etcdGuard.isHalfInstalled && !etcdGuard.path.exists ? .present : .absent
+            return try etcdGuard.path.isFolder || etcdGuard.isHalfInstalled() && !etcdGuard.path.exists ? .present : .absent
         }
         // In a copy of the whole directory, both ids differ.
         let (recorded, actual) = (try guardRecord.lines(), guardIDs)

@@ -24,9 +24,9 @@ package struct EtcdGuard: Sendable {
     package var retired: DiskPath { member / Self.retiredName }
 
     /// `install` was interrupted on a file system without an atomic swap.
-    var isHalfInstalled: Bool {
-        let hasLog = (member / "wal").fileNames.contains { $0.hasSuffix(".wal") }
-        return !path.isFolder && (retired / "snap/db").isFile && hasLog && !(retired / "wal").exists
+    func isHalfInstalled() throws -> Bool {
+        guard !path.isFolder, (retired / "snap/db").isFile, !(retired / "wal").exists else { return false }
+        return try (member / "wal").fileNames().contains { $0.hasSuffix(".wal") }
     }
 
     /// Puts the guard in place, and retires etcd's files. Safe to repeat after a crash. The log moves last, because etcd takes a
@@ -66,7 +66,7 @@ package struct EtcdGuard: Sendable {
         let names = try EtcdLog.fileNames(in: log.description)
         guard !names.isEmpty else { return }
         try retired.makeFolder()
-        for name in (member / "snap").fileNames where (retired / "snap").isFolder {
+        for name in try (member / "snap").fileNames() where (retired / "snap").isFolder {
             try (member / "snap" / name).move(to: retired / "snap" / name)
         }
         guard try !log.moveIfPossible(to: retired / "wal") else { return }

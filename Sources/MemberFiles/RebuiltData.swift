@@ -33,11 +33,11 @@ package struct RebuiltData {
         if committed.exists {
             let place = survey.path(of: nested.exists ? .nested : .flat)
             try place.makeFolder()
-            for name in folder.fileNames where name != "committed" && name != "nested" { try (folder / name).move(to: place / name) }
+            for name in try folder.fileNames() where name != "committed" && name != "nested" { try (folder / name).move(to: place / name) }
             if nested.exists { try survey.etcdGuard.install() }
             try committed.remove()
         }
-        for name in folder.fileNames { try (folder / name).remove() }
+        for name in try folder.fileNames() { try (folder / name).remove() }
         try folder.remove()
     }
 }

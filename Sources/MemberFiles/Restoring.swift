@@ -115,7 +115,7 @@ public struct Restoring: Sendable {
             guard let draft = state.draft.take() else { return }
             // `make` may add a file until the folder is gone.
             for _ in 0..<100 where Self.exists(draft) {
-                Self.empty(draft)
+                try? Self.empty(draft)
                 rmdir(draft)
             }
         }
@@ -129,7 +129,7 @@ public struct Restoring: Sendable {
             let directory: RealDirectory
             do throws(RealDirectory.Failure) { directory = try RealDirectory(path: draft) } catch { throw .directory(error) }
             state.draft = draft
-            Self.empty(draft)
+            do throws(RealDirectory.Failure) { try Self.empty(draft) } catch { throw .directory(error) }
             return directory
         }
     }
@@ -163,7 +163,7 @@ public struct Restoring: Sendable {
     }
 
     /// Removes only a member's files.
-    private static func empty(_ draft: String) {
-        for name in DiskPath(draft).fileNames where DiskFile(name: name) != nil { unlink("\(draft)/\(name)") }
+    private static func empty(_ draft: String) throws(RealDirectory.Failure) {
+        for name in try DiskPath(draft).fileNames() where DiskFile(name: name) != nil { unlink("\(draft)/\(name)") }
     }
 }

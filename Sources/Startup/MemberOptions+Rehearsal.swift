@@ -1,4 +1,5 @@
 import Disk
+import Files
 import Glibc
 import LogFormat
 import MemberFiles
@@ -36,16 +37,10 @@ extension MemberOptions {
 
     /// Nil if this user may not look: the member may run as another.
     private func namesInDataDirectory() throws(StartFailure) -> [String]? {
-        guard let directory = opendir(dataDirectory) else {
-            if errno == ENOENT || errno == EACCES { return errno == ENOENT ? [] : nil }
-            throw .usage("--data-dir: cannot open \(dataDirectory): \(String(cString: strerror(errno)))")
+        do { return try Folder.names(in: dataDirectory) } catch {
+            if error.code == ENOENT || error.code == EACCES { return error.code == ENOENT ? [] : nil }
+            throw .usage("--data-dir: cannot open \(dataDirectory): \(error)")
         }
-        defer { closedir(directory) }
-        var names: [String] = []
-        while let entry = readdir(directory) {
-            names.append(withUnsafeBytes(of: &entry.pointee.d_name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) })
-        }
-        return names
     }
 
     private static func checkAppending(to path: String, for flag: String) throws(StartFailure) {

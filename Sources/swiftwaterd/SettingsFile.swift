@@ -1,4 +1,5 @@
 import CYAML
+import Files
 import Glibc
 
 /// Reads the keys of a YAML file with libyaml. JSON is YAML, too.
@@ -19,37 +20,34 @@ enum SettingsFile {
     }
 
     static func documents(at path: String) throws(SettingsFailure) -> [[Entry]] {
-        guard let file = fopen(path, "re") else { throw SettingsFailure(lines: ["\(path): \(String(cString: strerror(errno)))"]) }
-        defer { fclose(file) }
+        let text: [UInt8]
+        do { text = try File.text(at: path, limit: 16 << 20) } catch { throw SettingsFailure(lines: ["\(path): \(error)"]) }
+        // A failed template or a full disk leaves such a file, and the defaults would found a new store.
+        guard text.contains(where: { isspace(Int32($0)) == 0 }) else {
+            throw SettingsFailure(lines: ["\(path) is empty: restore its settings. To run with the defaults, put a comment in it"])
+        }
+        return try text.withUnsafeBufferPointer { (text) throws(SettingsFailure) in try documents(in: text, path) }
+    }
+
+    private static func documents(in text: UnsafeBufferPointer<UInt8>, _ path: String) throws(SettingsFailure) -> [[Entry]] {
         // A parser holds its own address, so it must not move.
         let parser = UnsafeMutablePointer<yaml_parser_t>.allocate(capacity: 1)
         defer { parser.deallocate() }
         yaml_parser_initialize(parser)
         defer { yaml_parser_delete(parser) }
-        yaml_parser_set_input_file(parser, file)
+        yaml_parser_set_input_string(parser, text.baseAddress, text.count)
         var documents: [[Entry]] = []
-        while let entries = try nextDocument(parser, path) { documents += entries.isEmpty ? [] : [entries] }
-        guard !documents.isEmpty || !isBlank(file, bytesRead: parser.pointee.offset) else {
-            throw SettingsFailure(lines: ["\(path) is empty: restore its settings. To run with the defaults, put a comment in it"])
-        }
+        while let entries = try nextDocument(parser, text, path) { documents += entries.isEmpty ? [] : [entries] }
         return documents
     }
 
-    /// A failed template or a full disk leaves such a file, and the defaults would found a new store. A pipe cannot be read again.
-    private static func isBlank(_ file: UnsafeMutablePointer<FILE>, bytesRead: Int) -> Bool {
-        guard fseek(file, 0, SEEK_SET) == 0 else { return bytesRead <= 1 }
-        var byte = fgetc(file)
-        while isspace(byte) != 0 { byte = fgetc(file) }
-        return byte == EOF
-    }
-
     /// Nil at the end of the file.
-    private static func nextDocument(_ parser: UnsafeMutablePointer<yaml_parser_t>, _ path: String) throws(SettingsFailure) -> [Entry]? {
+    private static func nextDocument(
+        _ parser: UnsafeMutablePointer<yaml_parser_t>, _ text: UnsafeBufferPointer<UInt8>, _ path: String
+    ) throws(SettingsFailure) -> [Entry]? {
         var document = yaml_document_t()
         guard yaml_parser_load(parser, &document) == 1 else {
-            let problem = [parser.pointee.problem, parser.pointee.context].compactMap { $0.map { String(cString: $0) } }
-            let mark = parser.pointee.problem_mark
-            throw SettingsFailure(lines: ["\(path):\(mark.line + 1):\(mark.column + 1): \(problem.joined(separator: " "))"])
+            throw SettingsFailure(lines: ["\(path):\(problem(of: parser.pointee, text))"])
         }
         defer { yaml_document_delete(&document) }
         guard let root = yaml_document_get_root_node(&document)?.pointee else { return nil }
@@ -59,6 +57,21 @@ enum SettingsFile {
         }
         func node(_ number: Int32) -> yaml_node_t { yaml_document_get_node(&document, number).pointee }
         return entries(of: root, depth: 3, node)
+    }
+
+    /// Begins with the line's number.
+    private static func problem(of parser: yaml_parser_t, _ text: UnsafeBufferPointer<UInt8>) -> String {
+        let problem = [parser.problem, parser.context].compactMap { $0.map { String(cString: $0) } }.joined(separator: " ")
+        guard parser.error != YAML_READER_ERROR else {
+            return "\(1 + text.prefix(parser.problem_offset).count { $0 == 10 }): \(problem); save the file as plain UTF-8 text"
+        }
+        let mark = parser.problem_mark
+        let lines = String(decoding: text, as: UTF8.self).split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
+        let odd = lines.prefix(mark.line + 1).lastIndex {
+            $0.contains(":\u{a0}") || $0.prefix(while: \.isWhitespace).contains { $0 != " " }
+        }
+        let hint = odd.map { "; line \($0 + 1) has a tab or a no-break space where YAML needs spaces" } ?? ""
+        return "\(mark.line + 1):\(mark.column + 1): \(problem)\(hint)"
     }
 
     /// Mappings below `depth` further levels are not read: an alias can make a mapping contain itself.

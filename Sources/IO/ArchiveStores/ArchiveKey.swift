@@ -1,5 +1,6 @@
 public import Archive
 public import Base
+import Files
 import TLS
 
 /// The key of `--archive-key-file`. Each object is encrypted under a key of its own, derived from this one.
@@ -8,13 +9,15 @@ public struct ArchiveKey: ArchiveCipher, Equatable {
     public let keyID: String
 
     public init(file path: String) throws(ArchiveError) {
-        guard let content = try SmallFile.read(path) else {
-            throw ArchiveError(.usage, "--archive-key-file \(path) does not exist", namesFlag: true)
+        let content: [UInt8]
+        do { content = try File.contents(at: path) } catch {
+            let problem = error.isMissing ? "does not exist" : "cannot be read: \(error)"
+            throw ArchiveError(.usage, "--archive-key-file \(path) \(problem)", namesFlag: true)
         }
-        guard let key = try ArchiveKey(content) else {
+        guard let key = try ArchiveKey(Bytes(content)) else {
             throw ArchiveError(
                 .usage,
-                "--archive-key-file \(path) must hold 32 bytes: raw, as 64 hexadecimal digits, or in base64. "
+                "--archive-key-file \(path) must hold 32 bytes: raw, or as UTF-8 text in 64 hexadecimal digits or base64. "
                     + "Create one with: openssl rand -hex 32", namesFlag: true)
         }
         self = key
@@ -22,7 +25,7 @@ public struct ArchiveKey: ArchiveCipher, Equatable {
 
     init?(_ content: Bytes) throws(ArchiveError) {
         let key: Bytes
-        let text = SmallFile.text(of: content).filter { !$0.isWhitespace }
+        let text = String(decoding: (try? TextDecoder.decode(content.array)) ?? [], as: UTF8.self).filter { !$0.isWhitespace }
         let digits = text.utf8.compactMap { Character(Unicode.Scalar($0)).hexDigitValue }.map { UInt8($0) }
         if digits.count == text.utf8.count, digits.count == 2 * Sealing.keyBytes {
             let bytes: [UInt8] = stride(from: 0, to: digits.count, by: 2).map { (at: Int) in digits[at] << 4 | digits[at + 1] }
@@ -51,4 +54,8 @@ public struct ArchiveKey: ArchiveCipher, Equatable {
     public func open(_ sealed: Bytes, context: Bytes, number: UInt64, head: Bytes) -> Bytes? {
         sealing.open(sealed, context: context, number: number, associated: head)
     }
+}
+
+extension Bytes {
+    var hex: String { array.map { String(0x100 + Int($0), radix: 16).dropFirst() }.joined() }
 }

@@ -1,5 +1,6 @@
 import Archive
 import Base
+import Files
 import Glibc
 import Synchronization
 
@@ -33,7 +34,7 @@ final class FileStore: ObjectStore {
 
     func folders() throws(ArchiveError) -> [String] {
         try checkRoot()
-        return try names(in: root) { $0.pointee != UInt8(ascii: ".") }
+        return try names(in: root) { $0.utf8.first != UInt8(ascii: ".") }
     }
 
     func list(_ folder: String, after: String, before: String) throws(ArchiveError) -> [(name: String, bytes: Int)] {
@@ -41,32 +42,25 @@ final class FileStore: ObjectStore {
     }
 
     func put(_ path: String, next: () throws(ArchiveError) -> Bytes?) throws(ArchiveError) {
-        let (target, folder) = ("\(root)/\(path)", Self.parent(of: "\(root)/\(path)"))
+        let folder = Folder.parent(of: "\(root)/\(path)")
         try makeDirectory(folder)
-        let draft = "\(folder)/\(Self.draftPrefix)\(hexadecimal(.random(in: 0...UInt64.max)))"
-        let file = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard file >= 0 else { throw .system("cannot write in \(folder)") }
-        defer {
-            close(file)
-            unlink(draft)
-        }
-        var unsynced = 0
-        while let bytes = try next() {
-            try checkRoom(for: bytes.count, in: file)
-            var done = 0
-            while done < bytes.count {
-                let count = bytes.withUnsafeBytes { write(file, $0.baseAddress! + done, $0.count - done) }
-                guard count >= 0 || errno == EINTR else { throw .system("cannot write in \(folder)") }
-                done += max(0, count)
+        let draftPath = "\(folder)/\(Self.draftPrefix)\(hexadecimal(.random(in: 0...UInt64.max)))"
+        do {
+            let draft = try Draft(of: "\(root)/\(path)", at: draftPath, mode: 0o600)
+            var unsynced = 0
+            while let bytes = try next() {
+                try checkRoom(for: bytes.count, in: draft.descriptor)
+                try bytes.withSpan(draft.write)
+                // One large sync at the end would hold up the log's syncs on the same disk.
+                unsynced += bytes.count
+                guard unsynced >= 8 << 20 else { continue }
+                guard fdatasync(draft.descriptor) == 0 else { throw ArchiveError.system("cannot write in \(folder)") }
+                unsynced = 0
             }
-            // One large sync at the end would hold up the log's syncs on the same disk.
-            unsynced += bytes.count
-            guard unsynced >= 8 << 20 else { continue }
-            guard fdatasync(file) == 0 else { throw .system("cannot write in \(folder)") }
-            unsynced = 0
+            try draft.commit()
+        } catch {
+            throw error as? ArchiveError ?? ArchiveError(.unavailable, "cannot write in \(folder): \(error)")
         }
-        guard fsync(file) == 0, rename(draft, target) == 0 else { throw .system("cannot write in \(folder)") }
-        try sync(folder)
     }
 
     func get(_ parts: [ObjectPart]) throws(ArchiveError) -> [Bytes] {
@@ -74,22 +68,15 @@ final class FileStore: ObjectStore {
             let file = open("\(root)/\(part.path)", O_RDONLY | O_CLOEXEC)
             guard file >= 0 else { throw errno == ENOENT ? .missing(part.path) : .system("cannot read \(root)/\(part.path)") }
             defer { close(file) }
-            return try Bytes(capacity: part.range.count) { target throws(ArchiveError) in
-                var done = 0
-                while done < target.count {
-                    let count = pread(file, target.baseAddress! + done, target.count - done, part.range.lowerBound + done)
-                    if count == 0 { break }
-                    guard count > 0 || errno == EINTR else { throw .system("cannot read \(root)/\(part.path)") }
-                    done += max(0, count)
-                }
-                return done
+            do { return try File.read(file, at: part.range.lowerBound, count: part.range.count) } catch {
+                throw ArchiveError(.unavailable, "cannot read \(root)/\(part.path): \(error)")
             }
         }
     }
 
     func remove(_ paths: [String]) throws(ArchiveError) {
         for path in paths where unlink("\(root)/\(path)") != 0 && errno != ENOENT { throw .system("cannot remove \(root)/\(path)") }
-        for folder in Set(paths.map(Self.parent)) { try sync("\(root)/\(folder)") }
+        for folder in Set(paths.map { Folder.parent(of: "\(root)/\($0)") }) { try sync(folder) }
     }
 
     func discardDrafts(in folder: String) throws(ArchiveError) {
@@ -129,39 +116,29 @@ final class FileStore: ObjectStore {
         return files
     }
 
-    private func names(in path: String, where isWanted: (UnsafePointer<CChar>) -> Bool) throws(ArchiveError) -> [String] {
-        guard let directory = opendir(path) else {
-            guard errno == ENOENT else { throw .system("cannot list \(path)") }
+    private func names(in path: String, where isWanted: (String) -> Bool) throws(ArchiveError) -> [String] {
+        do { return try Folder.names(in: path, where: isWanted) } catch {
+            guard error.code == ENOENT else { throw ArchiveError(.unavailable, "cannot list \(path): \(error)") }
             return []
         }
-        defer { closedir(directory) }
-        var names: [String] = []
-        while true {
-            errno = 0
-            guard let entry = readdir(directory) else { break }
-            let name = (UnsafeRawPointer(entry) + MemoryLayout<dirent>.offset(of: \.d_name)!).assumingMemoryBound(to: CChar.self)
-            if isWanted(name) { names.append(String(cString: name)) }
-        }
-        guard errno == 0 else { throw .system("cannot list \(path)") }
-        return names
     }
 
     private func makeDirectory(_ path: String) throws(ArchiveError) {
-        guard !path.isEmpty, access(path, F_OK) != 0 else { return }
-        if path == root { try checkRoot() }
-        try makeDirectory(Self.parent(of: path))
-        guard mkdir(path, 0o700) == 0 || errno == EEXIST else { throw .system("cannot create \(path)") }
+        guard access(path, F_OK) != 0 else { return }
+        if path == root { try checkRoot() } else { try makeDirectory(Folder.parent(of: path)) }
+        do { try Folder.make(path, mode: 0o700) } catch { throw ArchiveError(.unavailable, "cannot create \(error.path): \(error)") }
         if path == root { hasSeenRoot.store(true, ordering: .relaxed) }
-        try sync(Self.parent(of: path) + "/")
     }
 
-    /// Some network file systems cannot sync a directory.
     private func sync(_ path: String) throws(ArchiveError) {
-        let directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard directory >= 0 else { throw .system("cannot open \(path)") }
-        defer { close(directory) }
-        guard fsync(directory) == 0 || errno == EINVAL else { throw .system("cannot sync \(path)") }
+        do { try Folder.sync(path) } catch { throw ArchiveError(.unavailable, "cannot sync \(path): \(error)") }
     }
+}
 
-    private static func parent(of path: String) -> String { String(path[..<(path.lastIndex(of: "/") ?? path.startIndex)]) }
+extension ArchiveError {
+    /// With the text of `errno`.
+    fileprivate static func system(_ what: @autoclosure () -> String) -> ArchiveError {
+        let code = errno
+        return ArchiveError(.unavailable, "\(what()): \(String(cString: strerror(code)))")
+    }
 }

@@ -1,4 +1,5 @@
 import Base
+import Files
 import Glibc
 import LogFormat
 import Storage
@@ -40,33 +41,12 @@ public final class RealDirectory: DirectoryImage, Sendable {
         executor = DiskExecutor(path: path, directory: descriptor)
     }
 
-    /// mkdir -p, and a sync of each directory that got a new name.
     static func make(_ path: String) throws(DiskError) {
-        if mkdir(path, 0o700) == 0 { return try syncParent(of: path) }
-        switch errno {
-        case EEXIST: return
-        case ENOENT:
-            let parent = parent(of: path)
-            guard parent != path else { throw DiskError(ENOENT, from: "mkdir", nil) }
-            try make(parent)
-            guard mkdir(path, 0o700) == 0 || errno == EEXIST else { throw DiskError(errno, from: "mkdir", nil) }
-            try syncParent(of: path)
-        default: throw DiskError(errno, from: "mkdir", nil)
-        }
+        do { try Folder.make(path, mode: 0o700) } catch { throw DiskError(error.code, from: error.call, nil) }
     }
 
     public static func syncParent(of path: String) throws(DiskError) {
-        let number = open(parent(of: path), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard number >= 0 else { throw DiskError(errno, from: "open", nil) }
-        let parent = DiskExecutor.Descriptor(number)
-        guard fsync(parent.number) == 0 else { throw DiskError(errno, from: "fsync", nil) }
-    }
-
-    private static func parent(of path: String) -> String {
-        var parts = path[...]
-        while parts.count > 1, parts.last == "/" { parts.removeLast() }
-        guard let slash = parts.lastIndex(of: "/") else { return "." }
-        return slash == parts.startIndex ? "/" : String(parts[..<slash])
+        do { try Folder.sync(Folder.parent(of: path), isRequired: true) } catch { throw DiskError(error.code, from: error.call, nil) }
     }
 
     public func list() throws(DiskError) -> [(file: DiskFile, size: Int)] { try Self.list(descriptor) }

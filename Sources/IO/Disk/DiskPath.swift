@@ -1,4 +1,5 @@
 import CFiles
+import Files
 import Glibc
 import Storage
 
@@ -19,15 +20,12 @@ public struct DiskPath: Sendable, CustomStringConvertible {
         return stat(description, &status) == 0 ? status.st_mode & S_IFMT : nil
     }
 
-    /// Of the regular files in this folder, in order. Empty if it cannot be listed.
-    public var fileNames: [String] {
-        guard let listing = opendir(description) else { return [] }
-        defer { closedir(listing) }
-        var names: [String] = []
-        while let entry = readdir(listing) {
-            names.append(withUnsafeBytes(of: &entry.pointee.d_name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) })
+    /// Of the regular files in this folder, in order. Empty if the folder is missing.
+    public func fileNames() throws(RealDirectory.Failure) -> [String] {
+        do { return try Folder.names(in: description) { (self / $0).isFile }.sorted() } catch {
+            guard error.isMissing else { throw .disk(path: description, DiskError(error.code, from: error.call, nil)) }
+            return []
         }
-        return names.filter { (self / $0).isFile }.sorted()
     }
 
     /// Survives writes, renames and changes of owner, and differs in a copy. The inode alone would not, because numbers are reused.

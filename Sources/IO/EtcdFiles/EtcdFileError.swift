@@ -1,3 +1,4 @@
+import Files
 import Glibc
 
 /// Why one of etcd's files cannot be used. The message names the file.
@@ -13,4 +14,6 @@ public struct EtcdFileError: Error, Equatable, CustomStringConvertible {
     public init(_ call: String, on path: String) {
         self.init("\(path): \(call) failed: \(String(cString: strerror(errno)))", code: .diskError)
     }
+
+    init(_ error: FileError, on path: String) { self.init("\(path): \(error.call) failed: \(error)", code: .diskError) }
 }

@@ -1,3 +1,4 @@
+import Files
 import Glibc
 import Keyspace
 
@@ -74,11 +75,6 @@ public struct MemoryBudget: Sendable, Equatable {
 
     /// Empty when the file cannot be read.
     package static func lines(of path: String) -> [String] {
-        guard let file = fopen(path, "re") else { return [] }
-        defer { fclose(file) }
-        var buffer = [UInt8](repeating: 0, count: 16 << 10)
-        var text: [UInt8] = []
-        while case let count = fread(&buffer, 1, buffer.count, file), count > 0 { text += buffer[..<count] }
-        return text.split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) }
+        ((try? File.read(path)) ?? []).split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) }
     }
 }

@@ -1,38 +1,25 @@
 import COpenSSL
-import Glibc
+import Files
 
 /// A PEM file, read into memory. PEM is ASCII, so dropping NUL and non-ASCII bytes decodes UTF-16 and removes byte order marks,
 /// including those inside concatenated bundles.
 final class PEMFile {
-    private static let maxBytes = 256 << 20
-
     let bio: OpaquePointer?
     private let path: String
     /// The file begins with a long ASN.1 sequence, and is kept as it is.
-    private(set) var isDER = false
+    let isDER: Bool
 
     init(_ path: String) throws(TLSFailure) {
-        (self.path, bio) = (path, BIO_new(BIO_s_mem()))
-        guard let file = fopen(path, "re") else { throw Self.unreadable(path) }
-        defer { fclose(file) }
-        var (chunk, total) = ([UInt8](repeating: 0, count: 16 << 10), 0)
-        while feof(file) == 0 {
-            let count = Int(fread(&chunk, 1, numericCast(chunk.count), file))
-            guard ferror(file) == 0 else { throw Self.unreadable(path) }
-            if total == 0 { isDER = count > 1 && chunk[0] == 0x30 && chunk[1] > 0x80 }
-            total += count
-            guard total <= Self.maxBytes else { throw TLSFailure("\(path) exceeds the limit of \(Self.maxBytes >> 20) MiB") }
-            let text = chunk[..<count].filter { isDER || $0 > 0 && $0 < 0x80 }
-            guard text.isEmpty || BIO_write(bio, text, Int32(text.count)) > 0 else { throw .ofOpenSSL("\(path) cannot be read") }
-        }
+        var bytes: [UInt8]
+        do { bytes = try File.contents(at: path, limit: 256 << 20) } catch { throw TLSFailure("\(path) cannot be read: \(error)") }
+        self.path = path
+        bio = BIO_new(BIO_s_mem())
+        isDER = bytes.count > 1 && bytes[0] == 0x30 && bytes[1] > 0x80
+        if !isDER { bytes.removeAll { $0 == 0 || $0 >= 0x80 } }
+        guard bytes.isEmpty || BIO_write(bio, bytes, Int32(bytes.count)) > 0 else { throw .ofOpenSSL("\(path) cannot be read") }
     }
 
     deinit { BIO_free(bio) }
-
-    private static func unreadable(_ path: String) -> TLSFailure {
-        let reason = String(cString: strerror(errno))
-        return TLSFailure("\(path) cannot be read: \(reason)")
-    }
 
     /// Lends each certificate to `use`, which returns whether OpenSSL accepted it. An empty or half-written file is an error.
     func forEachCertificate(_ use: (_ certificate: OpaquePointer, _ isFirst: Bool) -> Bool) throws(TLSFailure) {

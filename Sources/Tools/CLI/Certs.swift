@@ -1,6 +1,7 @@
 import ArgumentParser
 import Base
 import Console
+import Files
 import Glibc
 import TLS
 
@@ -50,7 +51,7 @@ extension CertsArguments: Tool {
                     try directory.make(words[0], for: .member(hosts: Array(words.dropFirst()), cluster: cluster), days: days ?? 365)
                 case .client: try directory.make(words[0], for: .client, days: days ?? 365)
                 case .revoke: try directory.revoke(words[0])
-                case .show: try directory.show(words)
+                case .show: before.output == .json ? [] : try directory.show(words)
                 }
             guard before.output == .json else { return Printed(lines: lines) }
             let files = action == .show ? words : [action == .ca ? directory.authority : directory.certificate(words[0])]
@@ -213,15 +214,10 @@ struct CertificateDirectory {
     }
 
     private func all() throws(Failure) -> [String] {
-        guard let directory = opendir(path) else { throw Failure(cannot: "open", path) }
-        defer { closedir(directory) }
-        var found: [String] = []
-        while let entry = readdir(directory) {
-            let name = withUnsafeBytes(of: entry.pointee.d_name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
-            if name.hasSuffix(".crt") { found.append("\(path)/\(name)") }
-        }
+        let found: [String]
+        do { found = try Folder.names(in: path) { $0.hasSuffix(".crt") } } catch { throw Failure("cannot open \(path.abridged): \(error)") }
         guard !found.isEmpty else { throw Failure("no certificates in \(path)") }
-        return found.sorted()
+        return found.sorted().map { "\(path)/\($0)" }
     }
 
     /// The key first: who reads both in between finds that they do not fit, and waits.

@@ -1,5 +1,7 @@
 import Base
 import Console
+import Files
+import FoundationEssentials
 import Glibc
 
 /// The processes that this one starts from now on, and all that those start. Without /proc, it finds none.
@@ -12,7 +14,7 @@ struct Descendants: Sendable {
         let startTime: Substring
 
         init?(_ id: pid_t) {
-            guard let stat = try? readSmallFile("/proc/\(id)/stat"), let nameEnd = stat.lastIndex(of: UInt8(ascii: ")")) else { return nil }
+            guard let stat = try? File.read("/proc/\(id)/stat"), let nameEnd = stat.lastIndex(of: UInt8(ascii: ")")) else { return nil }
             let fields = String(decoding: stat[nameEnd...], as: UTF8.self).split(separator: " ")
             guard fields.count > 20, let parent = pid_t(fields[2]) else { return nil }
             self.id = id
@@ -81,17 +83,7 @@ struct Descendants: Sendable {
 
     private static func allIDs() -> [pid_t] {
         // The /proc of another PID namespace has IDs that mean other processes here.
-        var link = [UInt8](repeating: 0, count: 16)
-        let length = readlink("/proc/self", &link, link.count)
-        guard link.prefix(max(length, 0)).elementsEqual("\(getpid())".utf8), let directory = opendir("/proc") else { return [] }
-        defer { closedir(directory) }
-        var ids: [pid_t] = []
-        while let record = readdir(directory) {
-            let name = withUnsafePointer(to: &record.pointee.d_name) {
-                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            if let id = pid_t(name) { ids.append(id) }
-        }
-        return ids
+        guard (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self")) == "\(getpid())" else { return [] }
+        return ((try? Folder.names(in: "/proc")) ?? []).compactMap { pid_t($0) }
     }
 }

@@ -2,7 +2,7 @@ import ArgumentParser
 import Base
 import CLI
 import Console
-import Glibc
+import Files
 import Simulation
 
 /// `swiftwater check-history FILE.jsonl`
@@ -60,9 +60,9 @@ extension CheckHistoryArguments: Tool {
     }
 
     private static func contents(of path: String) throws(UsageError) -> Bytes {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw UsageError("cannot read \(path): \(String(cString: strerror(errno)))") }
-        defer { close(descriptor) }
-        return Bytes(try TextReader(descriptor, named: path).remainingText(limit: maxHistory))
+        var text: [UInt8]
+        do { text = try File.text(at: path, limit: maxHistory) } catch { throw UsageError("cannot read \(path): \(error)") }
+        while let last = text.last, " \t\r\n".utf8.contains(last) { text.removeLast() }
+        return Bytes(text)
     }
 }

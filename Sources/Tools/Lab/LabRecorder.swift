@@ -2,6 +2,7 @@ import Base
 import Client
 import Console
 import EventLoop
+import Files
 import Glibc
 import Synchronization
 import Wire
@@ -95,7 +96,7 @@ final class LabRecorder: Sendable {
     private func readNewLines() {
         for name in rig.names {
             let (offset, rest) = state.withLock { $0.read[name] ?? (0, []) }
-            let new = Self.bytes(of: rig.log(of: name), from: offset)
+            let new = (try? File.read(rig.log(of: name), from: offset, upTo: 1 << 16)) ?? []
             guard !new.isEmpty else { continue }
             var lines = (rest + new).split(separator: 10, omittingEmptySubsequences: false)
             let unfinished = Array(lines.removeLast())
@@ -105,14 +106,6 @@ final class LabRecorder: Sendable {
                 if state.words.count < Self.maxWords { state.words += words }
             }
         }
-    }
-
-    private static func bytes(of path: String, from offset: Int) -> [UInt8] {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return [] }
-        defer { close(descriptor) }
-        lseek(descriptor, offset, SEEK_SET)
-        return readAll(descriptor, limit: 1 << 16) ?? []
     }
 
     /// Reads a line of a member's log; nil when it tells of no election.

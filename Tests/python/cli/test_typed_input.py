@@ -72,9 +72,15 @@ def test_windows_files_work_and_values_stay_exact(cluster):
         run(cluster, *words, given=rb"set $'\xfe' $'\xe9'")
         assert run(cluster, "del", b"\xfe").stdout == b"\xe9\n"
         assert b"line 2" in run(cluster, *words, given=windows("ping\nset a 12", "utf-16-le")[:-1], status=64).stderr
+        assert b"not UTF-8" in run(cluster, *words, given="set a 1\n".encode("utf-16-le"), status=64).stderr
         run(cluster, "get", "a", status=1)
     run(cluster, "set", "file", "--file", "-", given=windows("x\n", "utf-8"))
     assert run(cluster, "get", "--raw", "file").stdout == windows("x\n", "utf-8")
+
+
+def test_a_history_may_come_from_windows_through_a_pipe(cluster):
+    history = '{"process":1,"op":"set","key":"k","arg":"a","out":null,"start":1,"end":2,"ok":true}\n\n'
+    assert b"ok, 1 operations" in run(cluster, "check-history", "/dev/stdin", given=windows(history, "utf-16-le")).stdout
 
 
 def test_errors_name_the_line(cluster):

@@ -147,7 +147,7 @@ def test_the_file_sets_the_password_only_while_authentication_is_off(etcd):
 
 
 @pytest.mark.parametrize(("content", "problem"), [
-    (None, "No such file"), (b"\n", "1 to 72 bytes"), (b"x" * 73, "1 to 72 bytes"), ("secret".encode("utf-16"), "UTF-8")])
+    (None, "No such file"), (b"\n", "1 to 72 bytes"), (b"x" * 73, "1 to 72 bytes"), ("secret".encode("utf-16-le"), "UTF-8")])
 def test_an_unusable_password_file_prevents_the_start(etcd, content, problem):
     if content:
         (etcd.directory / "password").write_bytes(content)

@@ -113,6 +113,9 @@ def test_all_mistakes_of_a_file_are_named_by_line(rig):
             "^f:1: .*Did you mean 'data-dir'", "^f:2: .*soon", "^f:4: .*line 3", "^f:5: .*true or false", "^f:6: .*no value",
             "^f:7: .*one value", "^f:8: .*list", "^f:9: ", "^f:11: .*'listen'", SWIFTWATER_HEARTBEAT="20ms")
     refused(rig, "name: a\nhttp: a: b\n", "^f:2:8: ")
+    refused(rig, "name:\u00a0a\nhttp: b\n", "line 1 has a tab or a no-break space")
+    refused(rig, "name: a\nlisten:\n\t- b\n", "line 3 has a tab")
+    refused(rig, "name: a\n\x1a", "^f:2: .*plain UTF-8 text")
     refused(rig, "- name\n", "^f:1: expected keys")
     equal(run(rig, "--config", "missing").stderr, "missing: No such file or directory\n")
 

@@ -4,7 +4,7 @@ import os
 import shutil
 
 import pytest
-from rig import OWN_NETWORK, Rig
+from rig import OWN_NETWORK, Rig, free_address
 
 pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 FILES = {"--cert": "n1.crt", "--key": "n1.key", "--ca": "ca.crt", "--crl": "ca.crl"}
@@ -46,6 +46,14 @@ def test_pem_files_from_windows(check, encoding, certs):
     for name in FILES.values():
         (certs / name).write_text("\ufeff" + (certs / name).read_text(), encoding=encoding, newline="\r\n")
     assert check(*TLS, cwd=certs) == (0, "")
+
+
+def test_aws_settings_in_another_encoding_are_not_skipped(check, rig):
+    (rig.directory / ".aws").mkdir()
+    (rig.directory / ".aws/config").write_text("[default]\nregion = eu-west-1\n", encoding="utf-16-le")
+    env = {"HOME": str(rig.directory), "AWS_ENDPOINT_URL": f"http://{free_address()}"}
+    code, errors = check("--archive", "s3://bucket", env=env | {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"})
+    assert code == 64 and ".aws/config: it is not UTF-8" in errors
 
 
 def test_an_encrypted_key_names_the_remedy(check, rig, certs):

@@ -82,7 +82,7 @@ def test_an_empty_value_drops_no_protection(rig):
 
 @pytest.mark.parametrize("flag", ["--config", "etcd --config-file"])
 def test_an_empty_file_is_refused_but_one_of_comments_is_not(rig, flag):
-    for text, is_valid in {"": False, " \n\n": False, "# the defaults\n": True, "{}": True}.items():
+    for text, is_valid in {"": False, " \n\n": False, "\ufeff\r\n": False, "# the defaults\n": True, "{}": True}.items():
         (rig.directory / "file").write_text(text)
         code, errors = attempt(rig, f"{flag} file")
         assert (code == 0, "file is empty" in errors) == (is_valid, not is_valid), text

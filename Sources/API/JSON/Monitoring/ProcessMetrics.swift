@@ -1,3 +1,4 @@
+import Files
 import FoundationEssentials
 import Glibc
 
@@ -37,12 +38,6 @@ enum ProcessMetrics {
         return Date().timeIntervalSince1970 - Double(up.tv_sec) - Double(up.tv_nsec) / 1e9
     }()
 
-    private static func openDescriptors() -> Int? {
-        guard let directory = opendir("/proc/self/fd") else { return nil }
-        defer { closedir(directory) }
-        var entries = 0
-        while readdir(directory) != nil { entries += 1 }
-        // Without ".", ".." and the listing's own.
-        return entries - 3
-    }
+    /// Without the listing's own.
+    private static func openDescriptors() -> Int? { (try? Folder.names(in: "/proc/self/fd")).map { $0.count - 1 } }
 }

@@ -1,5 +1,6 @@
 import Archive
 import Base
+import Files
 
 /// The settings that AWS's own tools read: variables first, then the profile in the credentials file and in the config file.
 struct AWSProfile: Sendable {
@@ -76,14 +77,16 @@ struct AWSProfile: Sendable {
 
     private func text(of path: String?) throws(ArchiveError) -> String {
         guard let path else { return "" }
-        do { return SmallFile.text(of: try SmallFile.read(path) ?? Bytes()) } catch {
+        do { return String(decoding: try File.text(at: path), as: UTF8.self) } catch {
             // A service's HOME is often closed to it.
-            guard variable("AWS_CONFIG_FILE") == path || variable("AWS_SHARED_CREDENTIALS_FILE") == path else { return "" }
-            throw error
+            let isNamed = variable("AWS_CONFIG_FILE") == path || variable("AWS_SHARED_CREDENTIALS_FILE") == path
+            guard error.isBadText || isNamed && !error.isMissing else { return "" }
+            throw ArchiveError(.usage, "cannot read \(path): \(error)")
         }
     }
 
     /// INI. A setting that is indented under a name without a value is returned as `name.setting`.
+    /// A wrapper around an INI library would be as long.
     static func settings(in text: String, sections: [String]) -> [String: String] {
         var (settings, isWanted) = ([String: String](), false)
         var parent: (name: String, indent: Int)?
@@ -106,4 +109,8 @@ struct AWSProfile: Sendable {
         }
         return settings
     }
+}
+
+extension StringProtocol {
+    var trimmed: String { String(drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed()) }
 }

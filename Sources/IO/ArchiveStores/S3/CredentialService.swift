@@ -1,5 +1,6 @@
 import Archive
 import Base
+import Files
 import Glibc
 
 /// A server that issues temporary credentials. Only variables name one: no metadata address is a default.
@@ -54,7 +55,10 @@ struct CredentialService: Sendable {
     private func token() throws(ArchiveError) -> String? {
         var token: String? = if case .container(let given) = kind { given } else { nil }
         if let tokenFile {
-            token = try SmallFile.read(tokenFile).map { SmallFile.text(of: $0).trimmed }
+            do { token = String(decoding: try File.text(at: tokenFile), as: UTF8.self).trimmed } catch {
+                guard error.isMissing else { throw ArchiveError(.usage, "cannot read \(tokenFile): \(error)") }
+                token = nil
+            }
             guard token?.isEmpty == false else { throw ArchiveError(.usage, "the AWS token file \(tokenFile) is missing or empty") }
         }
         guard token?.fitsHeader != false else {

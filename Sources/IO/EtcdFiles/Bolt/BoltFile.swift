@@ -1,4 +1,5 @@
 import Base
+import Files
 import Glibc
 
 /// Reads a file of bbolt's, in which etcd keeps its store: B+trees of pages (https://github.com/etcd-io/bbolt). Numbers are little-endian.
@@ -55,19 +56,9 @@ public struct BoltFile: ~Copyable {
     }
 
     public func bytes(at offset: UInt64, count: Int) throws(EtcdFileError) -> Bytes {
-        var (done, code) = (0, Int32(0))
-        let bytes = Bytes(capacity: count) { target in
-            while done < count {
-                let got = pread(descriptor, target.baseAddress! + done, count - done, off_t(offset) + off_t(done))
-                if got < 0, errno == EINTR { continue }
-                if got < 0 { code = errno }
-                guard got > 0 else { break }
-                done += got
-            }
-            return done
-        }
-        guard code == 0 else { throw EtcdFileError("\(name): read failed: \(String(cString: strerror(code)))", code: .diskError) }
-        guard done == count else { throw EtcdFileError("\(name) is truncated at byte \(offset + UInt64(done))", code: .damaged) }
+        let bytes: Bytes
+        do { bytes = try File.read(descriptor, at: Int(offset), count: count) } catch { throw EtcdFileError(error, on: name) }
+        guard bytes.count == count else { throw EtcdFileError("\(name) is truncated at byte \(Int(offset) + bytes.count)", code: .damaged) }
         return bytes
     }
 

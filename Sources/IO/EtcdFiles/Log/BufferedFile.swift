@@ -1,4 +1,5 @@
 import Base
+import Files
 import Glibc
 
 /// Reads a file through a window, so that small reads in sequence need no system call.
@@ -26,16 +27,9 @@ final class BufferedFile {
         guard count > 0 else { return Bytes() }
         if offset < window.start || offset + count > window.start + window.bytes.count {
             let wanted = min(max(count, Self.windowBytes), size - offset)
-            let bytes = try Bytes(capacity: wanted) { (target) throws(EtcdFileError) in
-                var done = 0
-                while done < wanted {
-                    let got = pread(descriptor, target.baseAddress! + done, wanted - done, offset + done)
-                    guard got != 0 else { throw .invalid("\(path) shrank while it was being read") }
-                    guard got > 0 || errno == EINTR else { throw EtcdFileError("read", on: path) }
-                    done += max(got, 0)
-                }
-                return done
-            }
+            let bytes: Bytes
+            do { bytes = try File.read(descriptor, at: offset, count: wanted) } catch { throw EtcdFileError(error, on: path) }
+            guard bytes.count == wanted else { throw .invalid("\(path) shrank while it was being read") }
             window = (offset, bytes)
         }
         return window.bytes[offset - window.start..<offset - window.start + count]

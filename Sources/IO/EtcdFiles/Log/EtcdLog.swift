@@ -1,5 +1,5 @@
 public import Base
-import Glibc
+import Files
 
 /// The write-ahead log of a stopped etcd member, versions 3.4 to 3.6. Opening it verifies every record. Entries stay on disk.
 public struct EtcdLog {
@@ -35,14 +35,10 @@ public struct EtcdLog {
 
     /// The files named SEQUENCE-INDEX.wal, oldest first. Empty if the directory is missing.
     public static func fileNames(in directory: String) throws(EtcdFileError) -> [String] {
-        guard let listing = opendir(directory) else {
-            guard errno == ENOENT || errno == ENOTDIR else { throw EtcdFileError("open", on: directory) }
+        let names: [String]
+        do { names = try Folder.names(in: directory) } catch {
+            guard error.isMissing else { throw EtcdFileError(error, on: directory) }
             return []
-        }
-        defer { closedir(listing) }
-        var names: [String] = []
-        while let record = readdir(listing) {
-            names.append(withUnsafeBytes(of: &record.pointee.d_name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) })
         }
         return names.filter { $0.utf8.count == 37 && $0.hasSuffix(".wal") && UInt64($0.prefix(16), radix: 16) != nil }.sorted()
     }

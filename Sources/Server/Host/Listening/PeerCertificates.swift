@@ -14,14 +14,12 @@ struct PeerCertificates {
     let secret: Bytes
     private let seed: Bytes
     private let hosts: [String]
-    private let parent: String
     private let folder: String
 
     init(secret: Bytes, hosts: [String], in dataDirectory: String) throws(TLSFailure) {
         (self.secret, seed, self.hosts) = (secret, try Sealing.hmac("peer authority", key: secret), Set(hosts).sorted())
-        parent = "\(dataDirectory)/fixtures"
         let sum = try Sealing.hmac(Bytes(utf8: self.hosts.joined(separator: ",")), key: seed)
-        folder = "\(parent)/peer-\(hexadecimal(sum.sha1Prefix))"
+        folder = "\(dataDirectory)/fixtures/peer-\(hexadecimal(sum.sha1Prefix))"
     }
 
     /// The bridge's age is that of its last file, so a restart neither ends nor extends it.
@@ -33,7 +31,6 @@ struct PeerCertificates {
     /// Writes only for a new secret or new hosts, so that a member with a full disk still starts.
     func writeIfNeeded(_ policy: TLSPolicy) throws(TLSFailure) {
         guard (try? Credentials(files(prefix: ""), policy: policy)) == nil else { return }
-        for path in [parent, folder] { mkdir(path, 0o700) }
         try write(prefix: "", alsoTrusting: "", chain: "")
     }
 

@@ -1,4 +1,5 @@
 import Base
+import Files
 import Glibc
 public import TLS
 
@@ -23,8 +24,6 @@ public struct SelfSignedCertificate: Sendable {
         }
         let hosts = urls.filter { $0.socketPath == nil }.compactMap { $0.address?.host.prefix { $0 != "%" } }.map(String.init)
         let pair = try CertificateMaker.selfSigned(for: Set(hosts + ["localhost", "127.0.0.1"]).sorted(), days: days)
-        // `write` reports a directory that could not be made.
-        for path in ["\(dataDirectory)/fixtures", directory] { mkdir(path, 0o700) }
         // A crash must not leave the old certificate beside the new key.
         unlink(certificate)
         try Self.write(pair.key, to: key, mode: 0o600)
@@ -33,12 +32,15 @@ public struct SelfSignedCertificate: Sendable {
     }
 
     static func write(_ text: String, to path: String, mode: mode_t) throws(TLSFailure) {
-        let draft = path + ".new"
-        let file = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, mode)
-        defer { if file >= 0 { close(file) } }
-        guard file >= 0, Glibc.write(file, text, text.utf8.count) == text.utf8.count, fsync(file) == 0, rename(draft, path) == 0 else {
-            let reason = String(cString: strerror(errno))
-            throw TLSFailure("cannot write \(path): \(reason)")
+        do throws(FileError) {
+            try Folder.make(Folder.parent(of: path), mode: 0o700)
+            // A crash may have left a draft.
+            unlink(path + ".new")
+            let draft = try Draft(of: path, at: path + ".new", mode: mode)
+            try draft.write(text.utf8Span.span.bytes)
+            try draft.commit()
+        } catch {
+            throw TLSFailure("cannot write \(path): \(error)")
         }
     }
 }

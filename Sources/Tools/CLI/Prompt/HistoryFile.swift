@@ -1,5 +1,6 @@
 import Base
 import Console
+import Files
 import Glibc
 
 /// The lines typed at earlier prompts: one a line in a file that only its owner can read.
@@ -22,10 +23,7 @@ struct HistoryFile: Sendable {
 
     /// The lines, oldest first.
     func load() -> [String] {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return [] }
-        defer { close(descriptor) }
-        let lines = (readAll(descriptor, limit: .max) ?? []).split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
+        let lines = ((try? File.read(path)) ?? []).split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
         let kept = Array(lines.suffix(Self.limit))
         if lines.count > 2 * Self.limit { try? writeSmallFile(path, kept.map { $0 + "\n" }.joined(), mode: 0o600) }
         return kept

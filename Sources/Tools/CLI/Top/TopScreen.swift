@@ -2,6 +2,7 @@ import Base
 import Client
 import Console
 import EventLoop
+import Files
 import Glibc
 import Synchronization
 import Wire
@@ -67,7 +68,7 @@ final class TopScreen: Sendable {
             guard frame == exchange(&drawn, with: frame) || write(frame, to: STDOUT_FILENO) else { return }
             var ready = pollfd(fd: input, events: Int16(POLLIN), revents: 0)
             guard poll(&ready, 1, 200) > 0 else { continue }
-            guard let key = readAll(input, limit: 1)?.first else { return }
+            guard let key = try? File.read(input, upTo: 1).first else { return }
             state.withLock { Self.press(Character(Unicode.Scalar(key)), &$0) }
         }
     }

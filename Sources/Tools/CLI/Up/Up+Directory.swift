@@ -1,6 +1,8 @@
 import Base
 import Client
 import Console
+import Files
+import FoundationEssentials
 import Glibc
 import TLS
 
@@ -26,27 +28,16 @@ struct DirectoryLock {
 
 /// Makes a directory and those it lies in.
 package func makeDirectory(_ path: String) throws(Failure) {
-    var made = path.hasPrefix("/") ? "/" : ""
-    for part in path.split(separator: "/") {
-        made += part
-        if mkdir(made, 0o755) != 0, errno != EEXIST { throw Failure(cannot: "make the directory", made) }
-        made += "/"
-    }
-    var about = stat()
-    guard stat(path, &about) == 0, about.st_mode & S_IFMT == S_IFDIR else {
-        throw Failure("\(path) is not a directory")
-    }
+    do { try Folder.make(path, mode: 0o755) } catch { throw Failure("cannot make the directory \(error.path.abridged): \(error)") }
+    guard access(path + "/", F_OK) == 0 else { throw Failure("\(path) is not a directory") }
 }
 
-/// The lines of a small text file (1 MiB at most); nil when there is none.
+/// A small text file without its carriage returns; nil when there is none.
 func readSmallFile(_ path: String) throws(Failure) -> [UInt8]? {
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else {
-        if errno == ENOENT { return nil }
-        throw Failure(cannot: "open", path)
+    do { return try File.text(at: path).filter { $0 != 13 } } catch {
+        guard error.code == ENOENT else { throw Failure("cannot read \(path.abridged): \(error)") }
+        return nil
     }
-    defer { close(descriptor) }
-    do { return try TextReader(descriptor, named: path).remainingText(limit: 1 << 20) } catch { throw Failure(error.message) }
 }
 
 /// Gives a socket an IPv4 address; 0, or the error's number.
@@ -147,12 +138,7 @@ extension Up {
     }
 
     /// The file that a process runs; nil when there is no such process.
-    package static func program(of id: pid_t) -> String? {
-        var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))
-        let count = readlink("/proc/\(id)/exe", &buffer, buffer.count - 1)
-        guard count > 0 else { return nil }
-        return String(decoding: buffer[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    }
+    package static func program(of id: pid_t) -> String? { try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/\(id)/exe") }
 
     /// Says that a member ended, with its last words and how to start it again by hand.
     func report(_ name: String, _ ending: ChildProcess.Ending) {
@@ -177,12 +163,7 @@ extension Up {
 
     /// The end of a log: its last 16 KiB are looked at.
     package static func lastLines(of path: String) -> [String] {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return [] }
-        defer { close(descriptor) }
-        let size = lseek(descriptor, 0, SEEK_END)
-        lseek(descriptor, max(0, size - 16 << 10), SEEK_SET)
-        let lines = String(decoding: readAll(descriptor, limit: 16 << 10) ?? [], as: UTF8.self).split(separator: "\n")
+        let lines = String(decoding: (try? File.read(path, from: -16 << 10, upTo: 16 << 10)) ?? [], as: UTF8.self).split(separator: "\n")
         return lines.suffix(lastLines).map { String($0.prefix(400)) }
     }
 }

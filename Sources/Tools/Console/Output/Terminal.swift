@@ -1,5 +1,6 @@
 import Base
 import Dispatch
+import Files
 import Glibc
 import Synchronization
 
@@ -28,42 +29,13 @@ package func writeErrors(_ text: String) {
 }
 
 /// All of it; false, and errno, when that cannot be done.
-package func write(_ bytes: [UInt8], to descriptor: Int32) -> Bool {
-    var written = 0
-    while written < bytes.count {
-        let count = bytes.withUnsafeBytes { buffer in
-            Glibc.write(descriptor, buffer.baseAddress! + written, buffer.count - written)
-        }
-        if count >= 0 {
-            written += count
-        } else if errno == EAGAIN {
-            var poll = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
-            _ = Glibc.poll(&poll, 1, -1)
-        } else if errno != EINTR {
-            return false
-        }
-    }
-    return true
-}
-
-/// What can be read up to the end, or up to `limit` bytes; nil, and `errno`, when that fails.
-package func readAll(_ descriptor: Int32, limit: Int) -> [UInt8]? {
-    var bytes: [UInt8] = []
-    var buffer = [UInt8](repeating: 0, count: min(limit, 1 << 20))
-    while bytes.count < limit {
-        let count = read(descriptor, &buffer, min(buffer.count, limit - bytes.count))
-        if count == 0 { break }
-        if count > 0 { bytes += buffer[..<count] } else if errno != EINTR { return nil }
-    }
-    return bytes
-}
+package func write(_ bytes: [UInt8], to descriptor: Int32) -> Bool { File.write(bytes.span.bytes, to: descriptor) }
 
 /// All of a value, byte for byte. Input over the limit is refused, never cut.
 package func readInput(_ descriptor: Int32, named name: String) throws(UsageError) -> [UInt8] {
     let limit = maxInputBytes
-    guard let bytes = readAll(descriptor, limit: limit + 1) else {
-        throw UsageError("cannot read \(name): \(String(cString: strerror(errno)))")
-    }
+    let bytes: [UInt8]
+    do { bytes = try File.read(descriptor, upTo: limit + 1) } catch { throw UsageError("cannot read \(name): \(error)") }
     guard bytes.count <= limit else { throw UsageError("\(name) exceeds the request limit of \(limit >> 20) MiB") }
     return bytes
 }

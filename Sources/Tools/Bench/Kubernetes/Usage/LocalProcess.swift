@@ -1,6 +1,6 @@
 import Base
 import Client
-import Console
+import Files
 import FoundationEssentials
 import Glibc
 
@@ -64,10 +64,5 @@ struct LocalProcess {
         text(path).split(separator: "\n").map { $0.split { $0 == " " || $0 == "\t" } }
     }
 
-    private static func text(_ path: String) -> String {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return "" }
-        defer { close(descriptor) }
-        return String(decoding: readAll(descriptor, limit: 128 << 10) ?? [], as: UTF8.self)
-    }
+    private static func text(_ path: String) -> String { String(decoding: (try? File.read(path, upTo: 128 << 10)) ?? [], as: UTF8.self) }
 }
