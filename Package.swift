@@ -142,15 +142,16 @@ let package = Package(
             ]),
 
         // Edges: where the world comes in.
+        room("IO/Files", ["Base"]),
         busyRoom("IO/EventLoop", ["Base", "Admission", "CUV", deque]),
-        busyRoom("IO/TLS", ["Base", "EventLoop", "COpenSSL", "CCrypt"]),
+        busyRoom("IO/TLS", ["Base", "Files", "EventLoop", "COpenSSL", "CCrypt"]),
         busyRoom("IO/GRPC", ["Base", "Admission", "EventLoop", "TLS", "CNGHTTP2", deque]),
         busyRoom("IO/HTTP", ["Base", "Admission", "EventLoop", "TLS", "GRPC", nioCore, nioEmbedded, nioHTTP1, deque]),
         busyRoom("IO/Wire", ["Base", "Consensus", "Health", "Keyspace", "CProto", "CProtobufC"]),
-        busyRoom("IO/Disk", ["Base", "LogFormat", "Storage", "EventLoop", "CFiles"]),
-        room("IO/EtcdFiles", ["Base", "Keyspace", "Wire"]),
+        busyRoom("IO/Disk", ["Base", "LogFormat", "Storage", "Files", "EventLoop", "CFiles"]),
+        room("IO/EtcdFiles", ["Base", "Keyspace", "Files", "Wire"]),
         room("IO/ArchiveStores", ["Base", "Archive", "EventLoop", "TLS", "CCurl"]),
-        room("IO/Platform", ["Keyspace"]),
+        room("IO/Platform", ["Keyspace", "Files"]),
         coldRoom(
             "MemberFiles",
             [
@@ -239,7 +240,7 @@ let package = Package(
         // Shared by tests. As test targets, they are left out of a plain `swift build`.
         tests("FakeMember", ["TestSupport", "Client", "Base", "Consensus", "Keyspace", "EventLoop", "GRPC", "Wire"]),
         tests("TestSupport", []),
-        tests("VirtualDisk", ["Storage", "LogFormat", "Base"]),
+        tests("VirtualDisk", ["Simulation", "Storage", "LogFormat", "Base"]),
 
         tests("BaseTests", ["Base"]),
         tests("ConsensusTests", ["Consensus", "Base"], resources: [.copy("Scenarios")]),
@@ -259,6 +260,7 @@ let package = Package(
             name: "ArchiveTests", dependencies: ["Archive", "ArchiveStores", "Base"], exclude: ["Golden"],
             swiftSettings: settings + [unoptimized]),
         tests("SimulationTests", ["Simulation", "Archive", "Replica", "Watch", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
+        tests("FilesTests", ["Files"]),
         tests("EventLoopTests", ["TestSupport", "EventLoop", "Admission", "CUV", "CSanitizer", "Base"]),
         tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),
         tests("GRPCTests", ["TestSupport", "GRPC", "CNGHTTP2", "EventLoop", "Admission", "Base"], resources: [.copy("grpcio_client.py")]),

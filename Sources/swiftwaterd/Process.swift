@@ -59,7 +59,7 @@ actor Life {
     private var reporter: StartReporter?
     private var isStopping = false
 
-    /// The contract: a signal ends the process within five seconds, come what may.
+    /// A signal ends the process within five seconds, come what may.
     static let patience = Interval.milliseconds(4_500)
     /// How long the end of the process waits for who reads its log.
     static let lastWords = Interval.milliseconds(300)

@@ -8,7 +8,7 @@ import TestSupport
 import Testing
 import Wire
 
-/// The contract's rules for trying again, on members that fail as they are told.
+/// The manual's rules for trying again, on members that fail as they are told.
 @Suite("What a client tries again", .timeLimit(.minutes(1)))
 struct RetryTests {
     private static let unavailable = Status(.unavailable, "no leader")

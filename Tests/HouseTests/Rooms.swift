@@ -3,7 +3,8 @@
 enum Rooms {
     static let order = [
         "Base", "Consensus", "Health", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Start",
-        "Simulation", "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "EtcdFiles", "ArchiveStores", "Platform", "MemberFiles", "Server",
+        "Simulation", "Files", "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "EtcdFiles", "ArchiveStores", "Platform", "MemberFiles",
+        "Server",
         "Startup", "NativeAPI", "EtcdAPI", "Client", "Gateway", "Console", "CLI", "Bench", "Lab", "Migrate", "Tools",
         "swiftwaterd", "swiftwater",
     ]

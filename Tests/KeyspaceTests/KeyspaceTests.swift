@@ -32,7 +32,7 @@ extension Keyspace {
 }
 
 @Suite struct KeyspaceTests {
-    @Test("each operation answers as the contract says")
+    @Test("each operation answers as the manual says")
     func operations() throws {
         var space = Keyspace()
         #expect(try space.run(.ping).result == .single(.pong))

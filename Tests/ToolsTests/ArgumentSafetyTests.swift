@@ -75,6 +75,7 @@ struct ArgumentSafetyTests {
         "A word that may be a mistake is refused",
         arguments: [
             (Array("set note see #5".utf8), .ambiguousComment(column: 14)), (Array("set a\u{a0} b".utf8), .invisibleSpace(column: 6)),
+            (Array("del a\rdel b".utf8), .carriageReturn(column: 6)),
             (Array("set a 'caf".utf8) + [0xe9, 0x27], .invalidUTF8(column: 7)),
         ] as [([UInt8], ShellWords.Failure)])
     func doubtfulWords(line: [UInt8], failure: ShellWords.Failure) {

@@ -28,7 +28,7 @@ struct GrammarTests {
     }
 
     @Test(
-        "Every command of the contract is understood",
+        "Every command of the manual is understood",
         arguments: [
             ("ping", .operation(.ping)),
             ("get k", .operation(.get(key: "k"))),

@@ -5,7 +5,7 @@ import Server
 
 /// Limits on one JSON request.
 enum GatewayLimits {
-    /// How long a request waits for its answer before it gets 503: the contract's five seconds, less the way there.
+    /// How long a request waits for its answer before it gets 503: five seconds, less the way there.
     static let patience = Interval.milliseconds(4_500)
     /// Of one request to `/v1/cluster/assess`.
     static let assessedAnswers = 64

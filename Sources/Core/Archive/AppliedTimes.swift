@@ -17,7 +17,7 @@ public struct AppliedTimes: Sendable {
         /// The commit index at `notedMs`.
         var through: Index
         var notedMs: UInt64
-        /// An election timeout after the oldest waiting entry may have been committed.
+        /// An election timeout after the oldest waiting entry may have been committed. Entries applied later are marked as late.
         var dueMs: UInt64
     }
 

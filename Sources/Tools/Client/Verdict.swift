@@ -1,6 +1,6 @@
 import GRPC
 
-/// What an attempt's end means for the call: the contract's rules for trying again, in one place.
+/// What an attempt's end means for the call: the retry rules (docs/use/clients.md), in one place.
 ///
 /// A read may always be tried again. A write only when it is certain that it was not applied: a member said so (the
 /// trailer `swiftwater-not-applied: 1`), or it was never sent; or when it travels in a session, and then it is as safe as a

@@ -11,9 +11,6 @@ package enum Durations {
         return decimal(ns / 1e9) + " s"
     }
 
-    package static func short(_ interval: Interval) -> String { interval.text }
-    package static func whole(milliseconds: UInt64) -> String { Interval.milliseconds(milliseconds).text }
-
     /// Three significant digits below a thousand.
     package static func decimal(_ number: Double) -> String {
         let places = number < 10 ? 2 : number < 100 ? 1 : 0

@@ -1,4 +1,4 @@
-/// What `swiftwater` ends with (docs: the contract's exit codes); `lock` and `elect` end with what their command ended with.
+/// What `swiftwater` ends with; `lock` and `elect` end with what their command ended with.
 public struct ExitCode: RawRepresentable, Sendable, Comparable {
     public var rawValue: Int32
     public init(rawValue: Int32) { self.rawValue = rawValue }

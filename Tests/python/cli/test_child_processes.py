@@ -1,4 +1,4 @@
-"""A command under `swiftwater lock` runs as it would from the shell (docs/internals/decisions/build.md)."""
+"""A command under `swiftwater lock` runs as it would from the shell."""
 
 import os
 import signal

@@ -57,7 +57,7 @@ class StormMember(Connected):
         super().kill()
 
     def terminate(self):
-        """SIGTERM: the contract gives it five seconds, and an exit status of 0. This machine gets a few more."""
+        """SIGTERM: the manual gives it five seconds, and an exit status of 0. This machine gets a few more."""
         self.state, began, timeline = DOWN, time.monotonic(), self.rig.timeline
         status = self.stop()
         # A program that has said nothing yet ends as any does: nothing of it listens for signals.

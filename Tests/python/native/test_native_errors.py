@@ -1,4 +1,4 @@
-"""What bad input gets: the contract's status code, a message, and no harm."""
+"""What bad input gets: the manual's status code, a message, and no harm."""
 
 import grpc
 import pytest

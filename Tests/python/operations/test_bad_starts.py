@@ -1,4 +1,4 @@
-"""Starts swiftwaterd in every wrong way: the exit code that the contract names, and words that say what is wrong."""
+"""Starts swiftwaterd in every wrong way: the exit code that the manual names, and words that say what is wrong."""
 
 import signal
 import socket

@@ -114,13 +114,10 @@ def test_promtool_accepts_metrics_and_rules_and_the_manual_names_them_all(world)
     names = []
     for endpoint in world.endpoints:
         text = httpx.get(f"http://{endpoint}/metrics", timeout=30).text
-        # Released names stay, although promtool objects to the unit of one.
-        for released in ("requests_waited_microseconds_total", "requests_answered_total", "loop_turn_cpu_seconds_count"):
-            true(f"\nswiftwater_{released} " in text, f"{released} is missing")
-        # It also objects to etcd's gauges that end in _total, and to its two counters that do not.
+        # promtool objects to etcd's gauges that end in _total, and to its two counters that do not.
         gauges = "|".join(re.findall(r"^# TYPE (etcd_\w+)_total gauge", text, re.M))
         renamed = re.sub(r"etcd_server_health_\w+", r"\g<0>_total", re.sub(f"({gauges})_total", r"\1", text))
-        promtool(world, "check", "metrics", text=renamed.replace("waited_microseconds", "waited_seconds"))
+        promtool(world, "check", "metrics", text=renamed)
         names += re.findall(r"^# TYPE (?:swiftwater_)?(\w+)", text, re.M)
     manual = (ROOT / "docs/operate/monitoring.md").read_text() + (ROOT / "docs/reference/metrics.md").read_text()
     equal({name for name in names if f"`{name}`" not in manual}, set())

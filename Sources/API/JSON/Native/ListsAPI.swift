@@ -42,7 +42,7 @@ enum ListsAPI {
             }
         } catch let failure as JSONText.Failure {
             // A lone surrogate is well-formed JSON, but no text.
-            throw failure.what.contains("surrogate") ? invalidValue : invalid
+            throw failure.isUnpairedSurrogate ? invalidValue : invalid
         } catch is BadRequest {
             throw invalidValue
         }

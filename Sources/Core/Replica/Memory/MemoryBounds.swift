@@ -1,4 +1,4 @@
-/// The memory in use at which a `MemoryGuard` takes each of its steps (docs/operate/sizing.md).
+/// The memory in use at which a `MemoryGuard` takes each of its steps (docs/internals/decisions/keyspace.md).
 public struct MemoryBounds {
     /// Older history is dropped, the store is repacked, a snapshot hurries, and writers are paced.
     public let history: Int

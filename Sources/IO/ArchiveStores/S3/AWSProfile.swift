@@ -110,7 +110,3 @@ struct AWSProfile: Sendable {
         return settings
     }
 }
-
-extension StringProtocol {
-    var trimmed: String { String(drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed()) }
-}

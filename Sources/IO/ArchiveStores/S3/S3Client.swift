@@ -138,10 +138,8 @@ struct S3Client: Sendable {
     }
 
     static func escaped(_ text: String, keeping kept: String = "") -> String {
-        text.utf8.map { byte in
-            let character = Character(Unicode.Scalar(byte))
-            let isPlain = character.isASCII && (character.isLetter || character.isNumber || ("-._~" + kept).contains(character))
-            return isPlain ? String(character) : "%" + Bytes([byte]).hex.uppercased()
-        }.joined()
+        let marks = ("-._~" + kept).utf8
+        let encoded = Bytes(utf8: text).percentEncoded { 0x30...0x39 ~= $0 || 0x61...0x7a ~= $0 | 0x20 || marks.contains($0) }
+        return String(decoding: encoded.array, as: UTF8.self)
     }
 }

@@ -6,7 +6,7 @@ import Keyspace
 import Wire
 
 extension Status {
-    /// The contract's error table: the numbers are the same on both sides.
+    /// The numbers are the same on both sides.
     public init(_ failure: Failure) {
         self.init(StatusCode(rawValue: failure.code.rawValue) ?? .unknown, failure.message, reason: failure.reason)
     }

@@ -1,7 +1,6 @@
 import Base
 import Client
 import Console
-import Glibc
 import Platform
 import Wire
 
@@ -30,18 +29,8 @@ extension Runner {
             let gaps = missing.map { JSONText.of([("member", $0), ("error", $1.brief)]) }
             return Printed(line: JSONText.of([("events", list), ("missing", gaps)]).text)
         }
-        var printed = Printed(lines: events.map { "\(Self.timestamp($1.timeMs))  " + Quoting.oneLine(Bytes(utf8: "\($0) \($1.text)")) })
+        var printed = Printed(lines: events.map { "\(WallTime.text($1.timeMs))  " + Quoting.oneLine(Bytes(utf8: "\($0) \($1.text)")) })
         printed.errors = missing.map { "no events from \($0): \($1.brief)\n" }.joined()
         return printed
-    }
-
-    /// As in the members' logs.
-    private static func timestamp(_ milliseconds: UInt64) -> String {
-        var seconds = time_t(milliseconds / 1_000)
-        var parts = tm()
-        gmtime_r(&seconds, &parts)
-        var text = [UInt8](repeating: 0, count: 32)
-        let length = strftime(&text, text.count, "%FT%T", &parts)
-        return "\(String(decoding: text[..<length], as: UTF8.self)).\(String(1_000 + milliseconds % 1_000).dropFirst())Z"
     }
 }

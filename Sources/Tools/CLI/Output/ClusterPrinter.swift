@@ -223,7 +223,7 @@ package struct ClusterPrinter: Sendable {
                 ]).text)
         }
         return Printed(lines: [
-            "age       \(history.limits.ageMs == 0 ? "none" : Durations.whole(milliseconds: history.limits.ageMs))",
+            "age       \(history.limits.ageMs == 0 ? "none" : Interval.milliseconds(history.limits.ageMs).text)",
             "bytes     \(Sizes.short(history.limits.bytes))",
             "earliest  \(history.compacted)", "newest    \(status.revision)", "in use    \(ProgressBar.size(history.bytes))",
         ])

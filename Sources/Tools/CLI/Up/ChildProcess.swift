@@ -7,7 +7,7 @@ import Synchronization
 /// A program that we started.
 ///
 /// It is in a process group of its own: a Ctrl-C in the terminal reaches us alone, and we pass it on in our way.
-/// swift-subprocess closes inherited descriptors and cannot detach a child (docs/internals/decisions/build.md).
+/// swift-subprocess 1.0.2 closes inherited descriptors, ignores relative `PATH` entries, and cannot detach a child.
 package final class ChildProcess: Sendable {
     package enum Ending: Equatable, Sendable, CustomStringConvertible {
         case exited(Int32)

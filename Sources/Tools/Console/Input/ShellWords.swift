@@ -36,6 +36,8 @@ package struct ShellWords {
         /// As in `set note see #5`.
         case ambiguousComment(column: Int)
         case invisibleSpace(column: Int)
+        /// As a blank, it would join the lines of a file into one command.
+        case carriageReturn(column: Int)
         case invalidUTF8(column: Int)
     }
 
@@ -127,6 +129,7 @@ package struct ShellWords {
             let byte = line[offset]
             switch byte {
             case UInt8(ascii: " "), UInt8(ascii: "\t"), UInt8(ascii: "\r"):
+                if byte == 13, !endsWord(at: offset + 1) { doubt = doubt ?? .carriageReturn(column: offset + 1) }
                 endWord()
                 offset += 1
             case UInt8(ascii: ";"), UInt8(ascii: "\n"):
@@ -289,7 +292,7 @@ extension ShellWords.Failure: CustomStringConvertible {
         switch self {
         case .openQuote(_, let column), .lonelyBackslash(let column), .badEscape(let column), .strayBackslash(let column),
             .openJSON(let column), .malformedJSON(let column), .ambiguousComment(let column), .invisibleSpace(let column),
-            .invalidUTF8(let column):
+            .invalidUTF8(let column), .carriageReturn(let column):
             column
         }
     }
@@ -304,6 +307,7 @@ extension ShellWords.Failure: CustomStringConvertible {
         case .malformedJSON:
             "the argument at column \(column) is not JSON and would lose its quotes; enclose it in the other kind of quotes"
         case .ambiguousComment: "the # at column \(column) would start a comment; quote the value, or put a space after the #"
+        case .carriageReturn: "carriage return at column \(column); end lines with LF or CRLF, or quote the argument"
         case .invisibleSpace: "no-break or zero-width space at column \(column); type an ordinary space, or quote the argument"
         case .invalidUTF8:
             "the argument at column \(column) is not valid UTF-8; convert the text with iconv, or write bytes as $'\\xe9'"

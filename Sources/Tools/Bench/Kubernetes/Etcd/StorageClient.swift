@@ -112,7 +112,7 @@ final class StorageClient {
             // A cluster that has never responded gets only the usual timeout.
             let (limit, option) = latest.revision == 0 ? (settings.common.timeout, "--timeout") : (settings.maxOutage, "--max-outage")
             if Loop.now - began >= limit {
-                abort(Failure("no response within \(Durations.short(limit)) (\(option)): \(result.status)", code: .noAnswer))
+                abort(Failure("no response within \(limit.text) (\(option)): \(result.status)", code: .noAnswer))
             }
             await BenchActor.sleep(until: Loop.now + pause)
             if let abortion { throw abortion }
