@@ -105,11 +105,11 @@ struct ShellWordsTests {
     }
 }
 
-@Suite("Durations")
+@Suite("Rounded")
 struct DurationTests {
     @Test(
         "Measured times are shown with three digits",
         arguments: [(412, "412 ns"), (41_200, "41.2 µs"), (412_000, "0.41 ms"), (12_345_678, "12.3 ms"), (1_204_000_000, "1.20 s")]
             as [(UInt64, String)])
-    func shows(ns: UInt64, expected: String) { #expect(Durations.text(Interval(nanoseconds: ns)) == expected) }
+    func shows(ns: UInt64, expected: String) { #expect(Rounded.text(Interval(nanoseconds: ns)) == expected) }
 }

@@ -23,12 +23,12 @@ struct BenchReport: Sendable {
     }
 
     func printed(_ format: OutputFormat) -> Printed {
-        let code = statistics.succeeded > 0 ? ExitCode.done : .clusterError
+        let code = statistics.succeeded > 0 ? ExitStatus.done : .clusterError
         return format == .json ? Printed(line: json.text, code: code) : Printed(lines: lines, code: code)
     }
 
     private var lines: [String] {
-        var lines = ["\(settings.summary), \(Durations.fixed(seconds, places: 1)) s", ""]
+        var lines = ["\(settings.summary), \(Rounded.fixed(seconds, places: 1)) s", ""]
         if statistics.succeeded > 0 {
             let unit = settings.batch == nil ? "OPS" : "KEYS"
             var table = TextTable(
@@ -38,8 +38,8 @@ struct BenchReport: Sendable {
                 let rate = kind.rate(seconds: seconds)
                 table.add(
                     [name, grouped(UInt64(rate.rounded())), grouped(kind.slowestSecond(seconds: seconds))]
-                        + Self.percentiles.map { Durations.text(kind.percentile($0.percent)) }
-                        + [Durations.text(kind.longest), grouped(kind.count)])
+                        + Self.percentiles.map { Rounded.text(kind.percentile($0.percent)) }
+                        + [Rounded.text(kind.longest), grouped(kind.count)])
             }
             lines += table.lines
             if settings.batch != nil { lines += ["", "Rates count keys. Latencies, retries and errors are those of whole transactions."] }
@@ -87,8 +87,8 @@ struct BenchReport: Sendable {
 
     /// The line that is written again every second.
     static func progress(second: Int, of seconds: Double, last: UInt64, p99: Interval, errors: UInt64) -> String {
-        let total = Durations.fixed(seconds, places: 0)
+        let total = Rounded.fixed(seconds, places: 0)
         let trouble = errors == 0 ? "no errors" : "\(grouped(errors)) errors"
-        return "\(second)/\(total) s  \(grouped(last)) ops/s  p99 \(Durations.text(p99))  \(trouble)"
+        return "\(second)/\(total) s  \(grouped(last)) ops/s  p99 \(Rounded.text(p99))  \(trouble)"
     }
 }

@@ -75,7 +75,7 @@ struct BenchSettings: Equatable, Sendable {
         return "\(grouped(UInt64(clients))) \(clients == 1 ? "client" : "clients") × \(inflight) in flight, "
             + (batch.map { "batches of \(grouped(UInt64($0))), " } ?? "")
             + "values of \(size), \(grouped(UInt64(keys))) \(keys == 1 ? "key" : "keys"), "
-            + "\(Durations.fixed(reads * 100, places: 0)) % reads"
+            + "\(Rounded.fixed(reads * 100, places: 0)) % reads"
             + (consistency == .linearizable ? "" : " (\(consistency.name))")
     }
 

@@ -181,7 +181,7 @@ struct Arguments {
         }
         let path = String(decoding: file.array, as: UTF8.self)
         let descriptor = open(file.array.map { CChar(truncatingIfNeeded: $0) } + [0], O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw UsageError(Failure(cannot: "read", path).message) }
+        guard descriptor >= 0 else { throw UsageError(ToolError(cannot: "read", path).message) }
         defer { close(descriptor) }
         return Bytes(try readInput(descriptor, named: path))
     }

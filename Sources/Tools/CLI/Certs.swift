@@ -39,7 +39,7 @@ struct CertsArguments: ParsableCommand {
 extension CertsArguments: Tool {
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         try check()
-        do throws(Failure) {
+        do throws(ToolError) {
             let directory = CertificateDirectory(path: dir)
             if let lost = lostKey(in: directory) {
                 try loss.check(lost, remedy: action == .ca ? "choose another --dir" : "choose another name")
@@ -108,9 +108,9 @@ struct CertificateDirectory {
 
     var hasAuthority: Bool { access(authority, F_OK) == 0 }
 
-    func makeAuthority(_ name: String, days: Int) throws(Failure) -> [String] {
+    func makeAuthority(_ name: String, days: Int) throws(ToolError) -> [String] {
         // Everything that it has signed would be worth nothing.
-        guard !hasAuthority else { throw Failure("\(path) already contains a certificate authority; choose another --dir") }
+        guard !hasAuthority else { throw ToolError("\(path) already contains a certificate authority; choose another --dir") }
         try makeDirectory(path)
         try write(try convert { () throws(TLSFailure) in try CertificateMaker.authority(name, days: days) }, authority, authorityKey)
         try writeRevocations(nil, adding: [])
@@ -121,8 +121,8 @@ struct CertificateDirectory {
         ]
     }
 
-    func make(_ name: String, for purpose: CertificateMaker.Purpose, days: Int) throws(Failure) -> [String] {
-        guard name != "ca" else { throw Failure("the name 'ca' is reserved for the authority") }
+    func make(_ name: String, for purpose: CertificateMaker.Purpose, days: Int) throws(ToolError) -> [String] {
+        guard name != "ca" else { throw ToolError("the name 'ca' is reserved for the authority") }
         let own = try ownPair()
         let pair = try convert { () throws(TLSFailure) in try CertificateMaker(own).sign(name, for: purpose, days: days) }
         if let old = try text(certificate(name)) {
@@ -140,19 +140,19 @@ struct CertificateDirectory {
     private func replaced(_ name: String, _ number: Int) -> String { "\(path)/replaced/\(name).\(number).crt" }
 
     /// A renewal leaves the certificates before it valid: they are kept so that they can be revoked.
-    private func replacedCertificates(of name: String) throws(Failure) -> [String] {
+    private func replacedCertificates(of name: String) throws(ToolError) -> [String] {
         var found: [String] = []
         while let old = try text(replaced(name, found.count + 1)) { found.append(old) }
         return found
     }
 
-    func revoke(_ name: String) throws(Failure) -> [String] {
+    func revoke(_ name: String) throws(ToolError) -> [String] {
         guard name != "ca", let revoked = try text(certificate(name)) else {
-            throw Failure("member or client certificate not found: \(certificate(name))")
+            throw ToolError("member or client certificate not found: \(certificate(name))")
         }
         let earlier = try text(revocations)
         guard earlier?.split(separator: "\n").count(where: { $0.hasPrefix("-----BEGIN") }) ?? 1 == 1 else {
-            throw Failure("\(revocations) must contain only this authority's list; combine lists in the members' --crl file instead")
+            throw ToolError("\(revocations) must contain only this authority's list; combine lists in the members' --crl file instead")
         }
         try writeRevocations(earlier, adding: try replacedCertificates(of: name) + [revoked])
         return [
@@ -161,7 +161,7 @@ struct CertificateDirectory {
     }
 
     /// Replaces the file once, so that a member that watches it never loads a part of the change.
-    func writeRevocations(_ earlier: String?, adding revoked: [String]) throws(Failure) {
+    func writeRevocations(_ earlier: String?, adding revoked: [String]) throws(ToolError) {
         let own = try ownPair()
         let list = try convert { () throws(TLSFailure) in
             let maker = try CertificateMaker(own)
@@ -172,16 +172,16 @@ struct CertificateDirectory {
         try writeSmallFile(revocations, list)
     }
 
-    private func ownPair() throws(Failure) -> CertificateMaker.Pair {
+    private func ownPair() throws(ToolError) -> CertificateMaker.Pair {
         guard let certificate = try text(authority), let key = try text(authorityKey) else {
-            throw Failure("no certificate authority in \(path); create one with swiftwater certs ca")
+            throw ToolError("no certificate authority in \(path); create one with swiftwater certs ca")
         }
         return CertificateMaker.Pair(certificate: certificate, key: key)
     }
 
-    private func text(_ file: String) throws(Failure) -> String? { try readSmallFile(file).map { String(decoding: $0, as: UTF8.self) } }
+    private func text(_ file: String) throws(ToolError) -> String? { try readSmallFile(file).map { String(decoding: $0, as: UTF8.self) } }
 
-    func show(_ files: [String]) throws(Failure) -> [String] {
+    func show(_ files: [String]) throws(ToolError) -> [String] {
         var table = TextTable([
             ("FILE", .left), ("NAME", .left), ("KIND", .left), ("ENDS IN", .right), ("SIGNED BY", .left), ("HOSTS", .left),
         ])
@@ -195,7 +195,7 @@ struct CertificateDirectory {
         return table.lines
     }
 
-    func json(_ files: [String]) throws(Failure) -> [JSONText] {
+    func json(_ files: [String]) throws(ToolError) -> [JSONText] {
         try reports(files).map { file, report in
             .of([
                 ("file", file), ("name", report.certificate.name), ("kind", report.kind),
@@ -205,7 +205,7 @@ struct CertificateDirectory {
     }
 
     /// Without files: of the whole directory.
-    private func reports(_ files: [String]) throws(Failure) -> [(String, CertificateReport)] {
+    private func reports(_ files: [String]) throws(ToolError) -> [(String, CertificateReport)] {
         var reports: [(String, CertificateReport)] = []
         for file in try files.isEmpty ? all() : files {
             reports += try convert { () throws(TLSFailure) in try CertificateReport.all(in: file) }.map { (file, $0) }
@@ -213,21 +213,23 @@ struct CertificateDirectory {
         return reports
     }
 
-    private func all() throws(Failure) -> [String] {
+    private func all() throws(ToolError) -> [String] {
         let found: [String]
-        do { found = try Folder.names(in: path) { $0.hasSuffix(".crt") } } catch { throw Failure("cannot open \(path.abridged): \(error)") }
-        guard !found.isEmpty else { throw Failure("no certificates in \(path)") }
+        do { found = try Folder.names(in: path) { $0.hasSuffix(".crt") } } catch {
+            throw ToolError("cannot open \(path.abridged): \(error)")
+        }
+        guard !found.isEmpty else { throw ToolError("no certificates in \(path)") }
         return found.sorted().map { "\(path)/\($0)" }
     }
 
     /// The key first: who reads both in between finds that they do not fit, and waits.
-    private func write(_ pair: CertificateMaker.Pair, _ certificate: String, _ key: String) throws(Failure) {
+    private func write(_ pair: CertificateMaker.Pair, _ certificate: String, _ key: String) throws(ToolError) {
         try writeSmallFile(key, pair.key, mode: 0o600)
         try writeSmallFile(certificate, pair.certificate)
     }
 
-    private func convert<T>(_ body: () throws(TLSFailure) -> T) throws(Failure) -> T {
-        do { return try body() } catch { throw Failure("\(error)") }
+    private func convert<T>(_ body: () throws(TLSFailure) -> T) throws(ToolError) -> T {
+        do { return try body() } catch { throw ToolError("\(error)") }
     }
 }
 

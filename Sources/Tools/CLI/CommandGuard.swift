@@ -16,10 +16,10 @@ package struct CommandGuard: Sendable {
     private static let name = "lock-guard"
 
     /// Returns once the command runs. `onEnd` is called when the command has ended, and when the guard has.
-    init(_ command: [Bytes], environment: [Bytes], onEnd: @escaping @Sendable (ChildProcess.Ending) -> Void) throws(Failure) {
+    init(_ command: [Bytes], environment: [Bytes], onEnd: @escaping @Sendable (ChildProcess.Ending) -> Void) throws(ToolError) {
         var ends: [Int32] = [0, 0]
         guard socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0 else {
-            throw Failure(cannot: "create", "a socket pair")
+            throw ToolError(cannot: "create", "a socket pair")
         }
         let socket = ends[0]
         do {

@@ -86,7 +86,7 @@ extension Runner {
                 let told: [(String, any JSONValue)] = [("left_ms", lease.leftMs), ("keys", keys.map(ResultPrinter.json))]
                 return Printed(line: JSONText.of(Self.members(lease) + told).text)
             }
-            let left = Durations.text(.milliseconds(lease.leftMs))
+            let left = Rounded.text(.milliseconds(lease.leftMs))
             let head = Printed(line: "\(left) left of \(Interval.milliseconds(lease.ttlMs).text)")
             return Printed(output: head.output + ResultPrinter(style).keys(keys))
         case .list:

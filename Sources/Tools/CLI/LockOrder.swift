@@ -105,7 +105,7 @@ extension Runner {
         } catch let error as ClientError {
             if Task.isCancelled { return interrupted }
             throw error
-        } catch let failure as Failure {
+        } catch let failure as ToolError {
             return Printed(errors: "\(failure)\n", code: failure.code)
         } catch let loss as LockLoss {
             return hasReportedLoss.load(ordering: .relaxed) ? Printed(code: .clusterError) : failed(order.explanation(of: loss))
@@ -117,7 +117,7 @@ extension Runner {
         }
     }
 
-    private func failed(_ message: String, code: ExitCode = .clusterError) -> Printed {
+    private func failed(_ message: String, code: ExitStatus = .clusterError) -> Printed {
         Printed(errors: style == .json ? JSONText.of([("error", message)]).text + "\n" : message + "\n", code: code)
     }
 

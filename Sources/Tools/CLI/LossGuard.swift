@@ -10,21 +10,21 @@ package struct LossGuard: ParsableArguments, Sendable {
     package init() {}
 
     /// Call this before the first write. `loss` says what would be lost, and `remedy` how to avoid it.
-    package func check(_ loss: String, remedy: String? = nil, code: ExitCode = .clusterError) throws(Failure) {
+    package func check(_ loss: String, remedy: String? = nil, code: ExitStatus = .clusterError) throws(ToolError) {
         if !acceptLoss { throw Self.refusal(loss, remedy: remedy, code: code) }
     }
 
     /// The failure that `check` throws, for a command that must undo something first.
-    package static func refusal(_ loss: String, remedy: String? = nil, code: ExitCode = .clusterError) -> Failure {
+    package static func refusal(_ loss: String, remedy: String? = nil, code: ExitStatus = .clusterError) -> ToolError {
         let advice = remedy.map { "\($0), or pass --accept-loss" } ?? "to go on anyway, pass --accept-loss"
-        return Failure(loss, hint: advice, code: code)
+        return ToolError(loss, hint: advice, code: code)
     }
 
     /// Like `check`, but at a terminal it shows the loss and asks `question`.
-    package func confirm(_ loss: String, question: String, remedy: String? = nil) throws(Failure) {
+    package func confirm(_ loss: String, question: String, remedy: String? = nil) throws(ToolError) {
         guard !acceptLoss, isatty(STDIN_FILENO) == 1 else { return try check(loss, remedy: remedy) }
         writeErrors("\(loss)\n")
-        guard Self.isConfirmed(question) else { throw Failure("nothing was changed") }
+        guard Self.isConfirmed(question) else { throw ToolError("nothing was changed") }
     }
 
     /// Asks on standard error, and reads the answer from standard input. The default is no.

@@ -24,7 +24,7 @@ package struct Program: Sendable {
 
     /// `words` are the program's arguments without its own name, byte for byte. To be called on the program's first
     /// thread, which it keeps.
-    package func run(_ words: [Bytes]) -> ExitCode {
+    package func run(_ words: [Bytes]) -> ExitStatus {
         // Looked for first, so that a usage error is JSON too.
         let options = words.prefix { $0 != "--" }.flatMap {
             $0.hasPrefix("-") ? $0.keyword.split(separator: "=").map(String.init) : [$0.keyword]
@@ -33,7 +33,7 @@ package struct Program: Sendable {
             $1 == "json" && Habits.option($0, among: Arguments.connectionOptions)?.name == "--output"
         }
         let printed: Printed
-        do { printed = try dispatch(words) } catch { printed = Failure("\(error)", code: .usage).printed }
+        do { printed = try dispatch(words) } catch { printed = ToolError("\(error)", code: .usage).printed }
         _ = writeAll(printed.output)
         writeErrors(isJSON ? printed.withErrorAsJSON.errors : printed.errors)
         guard let failure = outputFailure?.printed else { return printed.code }

@@ -43,7 +43,7 @@ struct RetireArguments: Tool {
             Self.listening(among: try program.endpoints(connection)).isEmpty
         {
             let problem = "the cluster is stopped, and the remaining members would have no quorum without the others"
-            return Failure(problem, hint: "start all members, and retire them while they run", code: .noAnswer).printed
+            return ToolError(problem, hint: "start all members, and retire them while they run", code: .noAnswer).printed
         }
         // Stopped members first, because they count against the quorum.
         let names = leaving.map(\.name).filter { !running.contains($0) } + running.reversed()

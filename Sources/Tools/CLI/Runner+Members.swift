@@ -36,13 +36,13 @@ extension Runner {
         let target = statuses.reduce(1) { max($0, $1.supportedFeatureLevel) }
         let older = statuses.filter { $0.supportedFeatureLevel < target }.map { "\($0.name) runs an older version" }
         guard older.isEmpty || statuses.contains(where: { $0.featureLevel >= target }) else {
-            return Failure("cannot finalize the upgrade: \(older.joined(separator: ", "))", hint: "upgrade every member first").printed
+            return ToolError("cannot finalize the upgrade: \(older.joined(separator: ", "))", hint: "upgrade every member first").printed
         }
         return Printed(line: style == .json ? JSONText.of([("finalized", true)]).text : "OK")
     }
 
     /// Nil when there is a leader to ask. Waits only while an election may bring one, or a leader may be about to step down.
-    private func missingQuorum() async throws(ClientError) -> Failure? {
+    private func missingQuorum() async throws(ClientError) -> ToolError? {
         let deadline = Loop.now + client.options.timeout
         let voters = try await client.status().members.filter(\.isVoter)
         while true {
@@ -55,7 +55,7 @@ extension Runner {
                 if hasQuorum || isLate { return nil }
             } else if !hasQuorum || isLate {
                 let reason = silent.isEmpty ? "no leader was elected" : "no answer from \(silent.joined(separator: ", "))"
-                return Failure(
+                return ToolError(
                     "no quorum: \(reason). A membership change needs \(voters.count / 2 + 1) of \(voters.count) voters; nothing was changed",
                     hint: "restart them; if they are permanently lost, swiftwater status gives the steps to recover", code: .noAnswer)
             }
@@ -65,11 +65,11 @@ extension Runner {
 
     /// A newcomer joins by itself, so it may vote already. It then makes the number of voters even; an odd number suggests that the
     /// address is an old member's, and that the cluster would tolerate one failure less.
-    private func missingNewcomer(for name: String, at address: String) async -> Failure? {
+    private func missingNewcomer(for name: String, at address: String) async -> ToolError? {
         guard let endpoint = try? Endpoint(parsing: address), let other = await client.status(at: endpoint).status else { return nil }
         let voters = other.members.filter(\.isVoter).map(\.name)
         guard other.name != name, voters.contains(other.name), voters.contains(name), !voters.count.isMultiple(of: 2) else { return nil }
-        return Failure(
+        return ToolError(
             "\(address) is \(other.name), already one of the \(voters.count) voters: this would only remove \(name); nothing was changed",
             hint: "start a new member with --join and give its address; or, to continue with \(voters.count - 1): remove-server \(name)")
     }

@@ -20,7 +20,7 @@ final class SupervisedCommand: Sendable {
     static let graceSeconds = 5
 
     /// Call it once. If the task is cancelled, it returns when every descendant has ended.
-    func run(_ words: [Bytes], environment: [Bytes]) async throws(Failure) -> ChildProcess.Ending {
+    func run(_ words: [Bytes], environment: [Bytes]) async throws(ToolError) -> ChildProcess.Ending {
         Descendants.adoptOrphans(true)
         defer { Descendants.adoptOrphans(false) }
         let childSignals = Interrupts([SIGCHLD]) { [news] _ in news.signal() }

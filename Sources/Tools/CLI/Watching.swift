@@ -68,7 +68,7 @@ extension Runner {
         guard let command = order.command else {
             return write(ChangePrinter(style, tellsPrevious: order.wantsPrevious).line(change)) ? nil : Printed()
         }
-        do throws(Failure) {
+        do throws(ToolError) {
             let ending = try await ChangeCommand(command, change).run()
             if ending != .exited(0), !Task.isCancelled { writeErrors("revision \(change.revision): the command \(ending)\n") }
             return nil

@@ -17,7 +17,7 @@ package final class DraftFile: @unchecked Sendable {
     private var draft: Draft?
     private let cleanup: StopCleanup
 
-    package init(_ path: String, mode: mode_t) throws(Failure) {
+    package init(_ path: String, mode: mode_t) throws(ToolError) {
         let folder = Folder.parent(of: path)
         let draftPath = "\(folder)/\(Self.prefix)\(hexadecimal(.random(in: 0 ... .max)))\(Self.suffix)"
         Self.removeAbandonedDrafts(in: folder)
@@ -25,7 +25,7 @@ package final class DraftFile: @unchecked Sendable {
         let draft: Draft
         do { draft = try Self.lockedDraft(of: path, at: draftPath, mode: mode) } catch {
             cleanup.end()
-            throw Failure(error)
+            throw ToolError(error)
         }
         self.path = path
         self.draft = draft
@@ -34,9 +34,9 @@ package final class DraftFile: @unchecked Sendable {
     }
 
     /// Replaces the file at `path`. With `keptName`, that file gets this name first.
-    package func commit(keepingOldFileAs keptName: String? = nil) throws(Failure) {
+    package func commit(keepingOldFileAs keptName: String? = nil) throws(ToolError) {
         defer { discard() }
-        do { try draft!.commit(keepingOldFileAs: keptName) } catch { throw Failure(error) }
+        do { try draft!.commit(keepingOldFileAs: keptName) } catch { throw ToolError(error) }
     }
 
     /// Does nothing after `commit`.
@@ -74,18 +74,18 @@ package final class DraftFile: @unchecked Sendable {
     }
 }
 
-extension Failure {
+extension ToolError {
     fileprivate init(_ error: FileError) { self.init("\(error.path.abridged): \(error.call) failed: \(error)", code: .diskError) }
 }
 
 /// Writes a small file as a whole: a reader sees the old or the new one.
-package func writeSmallFile(_ path: String, _ text: String, mode: mode_t = 0o644) throws(Failure) {
-    do throws(Failure) {
+package func writeSmallFile(_ path: String, _ text: String, mode: mode_t = 0o644) throws(ToolError) {
+    do throws(ToolError) {
         let draft = try DraftFile(path, mode: mode)
         defer { draft.discard() }
-        guard write(Array(text.utf8), to: draft.descriptor) else { throw Failure("write", on: path) }
+        guard write(Array(text.utf8), to: draft.descriptor) else { throw ToolError("write", on: path) }
         try draft.commit()
     } catch {
-        throw Failure("cannot write \(error)")
+        throw ToolError("cannot write \(error)")
     }
 }

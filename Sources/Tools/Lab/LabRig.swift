@@ -25,9 +25,9 @@ final class LabRig: Sendable {
     private static let patience = Interval.seconds(5)
 
     /// Makes the directory and finds the ports; starts nothing.
-    init(server: String) throws(Failure) {
+    init(server: String) throws(ToolError) {
         guard access(server, X_OK) == 0 else {
-            throw Failure("\(server) is missing: it is built together with this program")
+            throw ToolError("\(server) is missing: it is built together with this program")
         }
         self.server = server
         let ports = try Self.freePorts(Self.count)
@@ -36,7 +36,7 @@ final class LabRig: Sendable {
         do {
             plan = try UpPlan(directory: try Self.temporaryDirectory(), nodes: nil, basePort: nil, stored: stored)
         } catch {
-            throw error as? Failure ?? Failure("\(error)")
+            throw error as? ToolError ?? ToolError("\(error)")
         }
     }
 
@@ -47,15 +47,15 @@ final class LabRig: Sendable {
 
     private func member(_ name: String) -> UpPlan.Member { plan.members.first { $0.name == name }! }
 
-    func start(_ name: String) throws(Failure) {
+    func start(_ name: String) throws(ToolError) {
         var plan = plan
         plan.enablesFaults = true
         let member = member(name)
         let arguments = plan.arguments(member)
         let log = plan.log(member)
         let server = server
-        try state.withLock { (state) throws(Failure) in
-            guard !state.isOver else { throw Failure("the report was interrupted") }
+        try state.withLock { (state) throws(ToolError) in
+            guard !state.isOver else { throw ToolError("the report was interrupted") }
             state.children[name] = try ChildProcess(program: server, arguments: arguments, log: log) { _ in }
         }
     }
@@ -95,18 +95,18 @@ final class LabRig: Sendable {
 
     // MARK: Places
 
-    private static func temporaryDirectory() throws(Failure) -> String {
+    private static func temporaryDirectory() throws(ToolError) -> String {
         let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         var path = Array("\(parent)/swiftwater-lab-XXXXXX".utf8CString)
         guard mkdtemp(&path) != nil else {
-            throw Failure(cannot: "create a directory in", parent)
+            throw ToolError(cannot: "create a directory in", parent)
         }
         return String(decoding: path.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
     /// Ports that nobody listens on, below those that the system gives to outgoing connections; all looked at before any is
     /// let go.
-    private static func freePorts(_ count: Int) throws(Failure) -> [UInt16] {
+    private static func freePorts(_ count: Int) throws(ToolError) -> [UInt16] {
         var ports: [UInt16] = []
         var held: [Int32] = []
         defer { for descriptor in held { close(descriptor) } }
@@ -118,7 +118,7 @@ final class LabRig: Sendable {
             held.append(descriptor)
             if bindSocket(descriptor, to: Endpoint(host: "127.0.0.1", port: UInt16(port))) == 0 { ports.append(UInt16(port)) }
         }
-        guard ports.count == count else { throw Failure("cannot find \(count) free ports") }
+        guard ports.count == count else { throw ToolError("cannot find \(count) free ports") }
         return ports
     }
 }

@@ -25,7 +25,7 @@ struct SimulateReport: Sendable {
     var failure: SeedOutcome? { totals.failure }
 
     func printed() -> Printed {
-        let code = failure == nil ? ExitCode.done : .seedFailed
+        let code = failure == nil ? ExitStatus.done : .seedFailed
         if settings.format == .json { return Printed(line: json.text, code: code) }
         var printed = Printed(lines: lines, code: code)
         printed.errors = speed
@@ -57,7 +57,7 @@ struct SimulateReport: Sendable {
             "\($0.words) \(grouped(UInt64(statistics.count(of: $0))))"
         }
         var lines = [
-            "virtual time  \(Durations.fixed(Double(statistics.virtualTime.nanoseconds) / 1e9, places: 1)) s",
+            "virtual time  \(Rounded.fixed(Double(statistics.virtualTime.nanoseconds) / 1e9, places: 1)) s",
             "operations    "
                 + [
                     count(statistics.operations, "begun"), count(statistics.succeeded, "succeeded"),
@@ -72,7 +72,7 @@ struct SimulateReport: Sendable {
                     count(statistics.configurations, "configurations"), count(statistics.committed, "entries committed"),
                 ].joined(separator: ", "),
             "messages      \(count(statistics.sent, "sent")), \(count(statistics.delivered, "delivered"))",
-            "longest gap   \(Durations.text(statistics.longestGap)) without a write that succeeded",
+            "longest gap   \(Rounded.text(statistics.longestGap)) without a write that succeeded",
             "faults        \(count(statistics.totalFaults, "in all"))",
         ]
         if settings.recipe.isOfAppends {
@@ -114,7 +114,7 @@ struct SimulateReport: Sendable {
             let whole = story.whole.plan
             lines.append(
                 "Made smaller in \(story.runs) runs: \(numbers.count) of \(whole.faults.count) faults, "
-                    + "a storm of \(Durations.text(plan.storm)) instead of \(Durations.text(whole.storm)).")
+                    + "a storm of \(Rounded.text(plan.storm)) instead of \(Rounded.text(whole.storm)).")
         }
         lines.append("Fails: \(story.violation)")
         if story.whole.isStorm {
@@ -129,9 +129,9 @@ struct SimulateReport: Sendable {
     private var speed: String {
         guard settings.isRange, seconds > 0 else { return "" }
         let statistics = totals.statistics
-        return "\(grouped(UInt64(totals.seeds))) seeds in \(Durations.fixed(seconds, places: 1)) s: "
-            + "\(Durations.fixed(Double(totals.seeds) / seconds, places: 2)) seeds/s, virtual time "
-            + "\(Durations.fixed(Double(statistics.virtualTime.nanoseconds) / 1e9 / seconds, places: 0)) times as fast as real time\n"
+        return "\(grouped(UInt64(totals.seeds))) seeds in \(Rounded.fixed(seconds, places: 1)) s: "
+            + "\(Rounded.fixed(Double(totals.seeds) / seconds, places: 2)) seeds/s, virtual time "
+            + "\(Rounded.fixed(Double(statistics.virtualTime.nanoseconds) / 1e9 / seconds, places: 0)) times as fast as real time\n"
     }
 }
 

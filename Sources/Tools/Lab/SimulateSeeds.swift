@@ -105,8 +105,8 @@ final class SeedRace: Sendable {
     }
 
     private func progressLine(_ totals: SeedTotals, seconds: Double) -> String {
-        let rate = Durations.fixed(Double(totals.seeds) / seconds, places: 1)
-        let hours = Durations.fixed(Double(totals.statistics.virtualTime.nanoseconds) / 3600e9, places: 1)
+        let rate = Rounded.fixed(Double(totals.seeds) / seconds, places: 1)
+        let hours = Rounded.fixed(Double(totals.statistics.virtualTime.nanoseconds) / 3600e9, places: 1)
         return "\(grouped(UInt64(totals.seeds)))/\(grouped(UInt64(settings.seeds.count))) seeds  \(rate) seeds/s  "
             + "\(hours) virtual hours  \(grouped(UInt64(totals.statistics.totalFaults))) faults"
     }

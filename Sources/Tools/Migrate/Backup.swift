@@ -48,7 +48,7 @@ extension BackupArguments: Tool {
         let target: BackupTarget
         do { target = try BackupTarget(file, hasSum: allowStale, loss) } catch { return error.printed }
         defer { target.file.discard() }
-        do throws(Failure) {
+        do throws(ToolError) {
             let began = Loop.now
             var remarks = allowStale ? ["if the member had no majority, the last acknowledged writes may be missing"] : []
             if let client {
@@ -113,24 +113,24 @@ final class BackupTarget: Sendable {
     private let loss: LossGuard
     private struct State: ~Copyable {
         var decoder = BackupDecoder(checking: ())
-        var problem: Failure?
+        var problem: ToolError?
     }
     private let state = Mutex(State())
 
     /// `hasSum`: the backup ends with a SHA-256.
-    init(_ path: String, hasSum: Bool, _ loss: LossGuard) throws(Failure) {
+    init(_ path: String, hasSum: Bool, _ loss: LossGuard) throws(ToolError) {
         file = try OutputFile(path, followsLink: false)
         self.loss = loss
         if hasSum { state.withLock { $0.decoder.sum = SHA256() } }
     }
 
-    var problem: Failure? { state.withLock { $0.problem } }
+    var problem: ToolError? { state.withLock { $0.problem } }
 
     /// False when no more is wanted.
     func take(_ pieces: [Wire.BackupPiece]) -> Bool {
         state.withLock { state in
             for piece in pieces {
-                do throws(Failure) {
+                do throws(ToolError) {
                     let hadOrigin = state.decoder.origin != nil
                     do throws(BackupFault) { try state.decoder.feed(piece.data) } catch { throw Self.damaged(error) }
                     // A refusal need not wait for the whole transfer.
@@ -149,9 +149,9 @@ final class BackupTarget: Sendable {
     }
 
     /// All of it came: it is checked as a whole.
-    func finish() throws(Failure) -> BackupSummary {
+    func finish() throws(ToolError) -> BackupSummary {
         if let problem { throw problem }
-        return try state.withLock { (state) throws(Failure) in
+        return try state.withLock { (state) throws(ToolError) in
             do throws(BackupFault) {
                 let content = try state.decoder.finishChecking()
                 return try BackupSummary(state.decoder, content)
@@ -161,8 +161,8 @@ final class BackupTarget: Sendable {
         }
     }
 
-    private static func damaged(_ fault: BackupFault) -> Failure {
-        Failure("the member sent an invalid backup: \(fault)", code: .damaged)
+    private static func damaged(_ fault: BackupFault) -> ToolError {
+        ToolError("the member sent an invalid backup: \(fault)", code: .damaged)
     }
 }
 
@@ -185,7 +185,7 @@ struct BackupSummary: Equatable {
 
     /// `file` nil: a pipe.
     func lines(_ file: String?) -> [String] {
-        let took = milliseconds.map { " in \(Durations.fixed(Double($0) / 1_000, places: 1)) s" } ?? ""
+        let took = milliseconds.map { " in \(Rounded.fixed(Double($0) / 1_000, places: 1)) s" } ?? ""
         return [
             "\(file ?? "standard output"): \(grouped(UInt64(content.keyCount))) keys, "
                 + "\(ProgressBar.size(bytes))\(took), checksum \(InspectReport.hexadecimal(checksum))",

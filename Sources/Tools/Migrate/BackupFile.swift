@@ -22,7 +22,7 @@ final class BackupFile {
     }
 
     /// `-` is standard input.
-    init(_ path: String) throws(Failure) {
+    init(_ path: String) throws(ToolError) {
         let isPiped = path == "-"
         name = isPiped ? "standard input" : path
         descriptor = isPiped ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC)
@@ -32,7 +32,7 @@ final class BackupFile {
         while start.count < Compression.startBytes, let piece = try nextPiece() { start = start.appending(piece) }
         // A key may hold a tar file, so only a file in no known format counts as packed.
         let isKnown = isEtcdSnapshot || start.hasPrefix("SWbk")
-        if !isKnown, let refusal = Compression.refusal(of: name, startingWith: start) { throw Failure(refusal, code: .damaged) }
+        if !isKnown, let refusal = Compression.refusal(of: name, startingWith: start) { throw ToolError(refusal, code: .damaged) }
     }
 
     deinit { close(descriptor) }
@@ -54,14 +54,14 @@ final class BackupFile {
     var isPipe: Bool { size == nil }
 
     /// A bbolt file needs random access, so a pipe is first copied to a temporary file near `directory`.
-    func etcdSnapshot(bufferedNear directory: String) throws(Failure) -> BoltFile {
+    func etcdSnapshot(bufferedNear directory: String) throws(ToolError) -> BoltFile {
         let copy = try EtcdDownload(near: directory)
-        try forEachPiece { (piece) throws(Failure) in try copy.append(piece) }
+        try forEachPiece { (piece) throws(ToolError) in try copy.append(piece) }
         return try copy.file(named: name)
     }
 
     /// Puts what a backup holds into `keyspace`.
-    func read(into keyspace: inout Keyspace) throws(Failure) -> BackupSummary {
+    func read(into keyspace: inout Keyspace) throws(ToolError) -> BackupSummary {
         var decoder = BackupDecoder()
         let summary = try feed(&decoder)
         do { keyspace = try decoder.finish() } catch { throw damaged(error) }
@@ -69,22 +69,22 @@ final class BackupFile {
     }
 
     /// The same without a keyspace.
-    func check() throws(Failure) -> BackupSummary {
+    func check() throws(ToolError) -> BackupSummary {
         var decoder = BackupDecoder(checking: ())
         return try feed(&decoder)
     }
 
-    private func damaged(_ fault: BackupFault) -> Failure { Failure("\(name): \(fault)", code: .damaged) }
+    private func damaged(_ fault: BackupFault) -> ToolError { ToolError("\(name): \(fault)", code: .damaged) }
 
-    private static func unreadable(_ path: String) -> Failure {
-        Failure("\(path.abridged): \(String(cString: strerror(errno)))", code: .diskError)
+    private static func unreadable(_ path: String) -> ToolError {
+        ToolError("\(path.abridged): \(String(cString: strerror(errno)))", code: .diskError)
     }
 
-    private func feed(_ decoder: inout BackupDecoder) throws(Failure) -> BackupSummary {
+    private func feed(_ decoder: inout BackupDecoder) throws(ToolError) -> BackupSummary {
         if size.map(BackupDecoder.mayHaveSum) ?? true { decoder.sum = SHA256() }
         let bar = ProgressBar()
         defer { bar.clear() }
-        try forEachPiece { (piece) throws(Failure) in
+        try forEachPiece { (piece) throws(ToolError) in
             do throws(BackupFault) { try decoder.feed(piece) } catch { throw damaged(error) }
             bar.show(
                 decoder.byteCount, of: size ?? 0,
@@ -98,13 +98,13 @@ final class BackupFile {
         }
     }
 
-    private func forEachPiece(_ take: (Bytes) throws(Failure) -> Void) throws(Failure) {
+    private func forEachPiece(_ take: (Bytes) throws(ToolError) -> Void) throws(ToolError) {
         try take(start)
         while let piece = try nextPiece() { try take(piece) }
     }
 
-    private func nextPiece() throws(Failure) -> Bytes? {
-        let piece = try Bytes(capacity: Self.pieceBytes) { (buffer) throws(Failure) -> Int in
+    private func nextPiece() throws(ToolError) -> Bytes? {
+        let piece = try Bytes(capacity: Self.pieceBytes) { (buffer) throws(ToolError) -> Int in
             while true {
                 let count = Glibc.read(descriptor, buffer.baseAddress, buffer.count)
                 if count >= 0 { return count }

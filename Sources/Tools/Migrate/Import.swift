@@ -83,7 +83,7 @@ extension ImportArguments: Tool {
             options.etcdLogin = try access.login(in: program)
             etcd = Client(endpoints: try EndpointList(fromEtcd, of: "--from-etcd").endpoints, options: options)
         }
-        do throws(Failure) {
+        do throws(ToolError) {
             var keyspace = Keyspace()
             let source =
                 if let etcd {
@@ -98,7 +98,7 @@ extension ImportArguments: Tool {
         }
     }
 
-    private func download(from etcd: Client, near dataDir: String) throws(Failure) -> BoltFile {
+    private func download(from etcd: Client, near dataDir: String) throws(ToolError) -> BoltFile {
         let download = try EtcdDownload(near: dataDir)
         blocking {
             await download.fetch(from: etcd)

@@ -55,7 +55,7 @@ extension InspectArguments: Tool {
             if !text.isEmpty { _ = writeAll(Array(text.utf8)) }
         }
         guard !inspection.isBlank else {
-            return Failure("there is no member in \(directory)", code: .usage).printed
+            return ToolError("there is no member in \(directory)", code: .usage).printed
         }
         let snapshots = inspection.snapshots.map { SnapshotCheck($0, in: image) }
         let report = InspectReport(directory: directory, inspection: inspection, snapshots: snapshots) { Self.prospect(of: $0, in: image) }
@@ -83,7 +83,7 @@ extension InspectArguments: Tool {
     }
 
     private static func inspected(backup path: String, _ format: OutputFormat) -> Printed {
-        do throws(Failure) {
+        do throws(ToolError) {
             let file = try BackupFile(path)
             guard let summary = try file.isEtcdSnapshot ? BackupSummary.checking(BoltFile.at(path)) : file.check() else {
                 return try inspected(etcd: path, format)
@@ -95,7 +95,7 @@ extension InspectArguments: Tool {
         }
     }
 
-    private static func inspected(etcd path: String, _ format: OutputFormat) throws(Failure) -> Printed {
+    private static func inspected(etcd path: String, _ format: OutputFormat) throws(ToolError) -> Printed {
         var keyspace = Keyspace()
         let source = try RestoreSource(etcdAt: path, nil, into: &keyspace)
         guard format == .text else { return Printed(line: source.json.1.text) }
@@ -103,10 +103,10 @@ extension InspectArguments: Tool {
         return Printed(lines: [summary, ""] + (source.remarks.isEmpty ? ["everything checks out"] : source.remarks))
     }
 
-    private static func refusal(_ failure: RealDirectory.Failure) -> Failure {
+    private static func refusal(_ failure: RealDirectory.Failure) -> ToolError {
         switch failure {
-        case .inUse(let path): Failure("\(path) is in use: its member is running. Stop it first, or inspect a copy", code: .unavailable)
-        case .disk(let path, let error): Failure("\(path.abridged): \(error.call) failed: \(error.message)", code: .diskError)
+        case .inUse(let path): ToolError("\(path) is in use: its member is running. Stop it first, or inspect a copy", code: .unavailable)
+        case .disk(let path, let error): ToolError("\(path.abridged): \(error.call) failed: \(error.message)", code: .diskError)
         }
     }
 }

@@ -8,7 +8,7 @@ import Start
 extension OutputFile {
     /// Stops `new` from replacing anything but an empty file or an earlier backup of its own cluster. If the file is the backup of an
     /// ancestor, returns the name under which to keep it.
-    func checkReplacement(by new: BackupOrigin, _ loss: LossGuard) throws(Failure) -> String? {
+    func checkReplacement(by new: BackupOrigin, _ loss: LossGuard) throws(ToolError) -> String? {
         guard replacesData else { return nil }
         let remedy = "choose another file"
         guard let old = try? BackupFile(name).origin() else {
@@ -23,7 +23,7 @@ extension OutputFile {
     }
 
     /// Checks again, because another backup may have replaced the file meanwhile. Returns remarks for the user.
-    func commit(_ new: BackupOrigin, _ loss: LossGuard) throws(Failure) -> [String] {
+    func commit(_ new: BackupOrigin, _ loss: LossGuard) throws(ToolError) -> [String] {
         let keptName = try checkReplacement(by: new, loss)
         try commit(keepingOldFileAs: keptName)
         return keptName.map { ["the backup of the earlier cluster is kept as \($0)"] } ?? []

@@ -24,13 +24,13 @@ struct OutputFile: Sendable {
     static func isStandardOutput(_ path: String) -> Bool { path == "-" || path == "/dev/stdout" }
 
     /// `followsLink`: if `path` is a symbolic link, its target is replaced, and not the link.
-    init(_ path: String, followsLink: Bool = true) throws(Failure) {
+    init(_ path: String, followsLink: Bool = true) throws(ToolError) {
         name = Self.isStandardOutput(path) ? "standard output" : path
         var status = stat()
         if Self.isStandardOutput(path) || stat(path, &status) == 0 && status.st_mode & S_IFMT != S_IFREG {
             draft = nil
             descriptor = Self.isStandardOutput(path) ? dup(STDOUT_FILENO) : open(path, O_WRONLY | O_CLOEXEC)
-            guard descriptor >= 0 else { throw Failure("open", on: name) }
+            guard descriptor >= 0 else { throw ToolError("open", on: name) }
         } else {
             let resolved = followsLink ? realpath(path, nil) : nil
             defer { free(resolved) }
@@ -40,13 +40,13 @@ struct OutputFile: Sendable {
         }
     }
 
-    func append(_ bytes: [UInt8]) throws(Failure) {
-        guard write(bytes, to: descriptor) else { throw Failure("write", on: name) }
+    func append(_ bytes: [UInt8]) throws(ToolError) {
+        guard write(bytes, to: descriptor) else { throw ToolError("write", on: name) }
     }
 
-    func commit(keepingOldFileAs keptName: String? = nil) throws(Failure) {
+    func commit(keepingOldFileAs keptName: String? = nil) throws(ToolError) {
         if let draft { return try draft.commit(keepingOldFileAs: keptName) }
-        guard close(descriptor) == 0 else { throw Failure("write", on: name) }
+        guard close(descriptor) == 0 else { throw ToolError("write", on: name) }
     }
 
     /// Does nothing after `commit`.

@@ -47,7 +47,7 @@ extension RestoreArguments: Tool {
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         let (format, point) = (before.output ?? .text, try input.point())
         let target = try FirstMember(directory: dataDir, name: name, address: advertise)
-        do throws(Failure) {
+        do throws(ToolError) {
             var keyspace = Keyspace()
             let source = try input.load(at: point, in: program, bufferedNear: dataDir, into: &keyspace)
             return try target.make(of: keyspace, from: source, format)
@@ -74,7 +74,7 @@ struct FirstMember {
     /// Makes it, and says what to do with it. `followed`: the etcd that the store follows.
     func make(
         of keyspace: consuming Keyspace, from source: RestoreSource, followed: String? = nil, _ format: OutputFormat
-    ) throws(Failure) -> Printed {
+    ) throws(ToolError) -> Printed {
         let restoring = Restoring(
             name: name, address: address, behind: source.index, of: source.cluster, lineage: source.lineage, archived: source.archived)
         let revision = followed == nil ? RevisionClock.revision(after: source.revision, at: source.timeMs, nowMs: wallMilliseconds()) : nil
@@ -85,7 +85,7 @@ struct FirstMember {
         }
         let cleanup = StopCleanup { restoring.abandon() }
         defer { cleanup.end() }
-        do { try restoring.make(directory, of: keyspace, revision: revision) } catch { throw Failure(error) }
+        do { try restoring.make(directory, of: keyspace, revision: revision) } catch { throw ToolError(error) }
         guard format == .text else {
             return Printed(
                 line: JSONText.of([
@@ -138,7 +138,7 @@ struct RestoreSource {
     var headline: String { "\(grouped(UInt64(keyCount))) keys at revision \(revision), from \(origin)" }
 
     /// Puts what a backup, a snapshot of etcd's or a stopped member's directory holds into `keyspace`.
-    init(_ path: String, bufferedNear directory: String, _ loss: LossGuard, into keyspace: inout Keyspace) throws(Failure) {
+    init(_ path: String, bufferedNear directory: String, _ loss: LossGuard, into keyspace: inout Keyspace) throws(ToolError) {
         let location = try StoreLocation.of(path)
         let path = location.path
         guard case .member = location else {

@@ -30,7 +30,7 @@ struct SourceArguments: ParsableArguments {
 
     func load(
         at point: RestoreTarget?, in program: Program, bufferedNear path: String, into keyspace: inout Keyspace
-    ) throws(Failure) -> RestoreSource {
+    ) throws(ToolError) -> RestoreSource {
         guard let point else { return try RestoreSource(source, bufferedNear: path, loss, into: &keyspace) }
         let found = try access.restore(source, to: point, in: program, into: &keyspace)
         return RestoreSource(found, keyspace)

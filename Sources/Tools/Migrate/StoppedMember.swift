@@ -18,7 +18,7 @@ struct StoppedMember: ~Copyable {
     let unsyncedThrough: Index?
 
     /// Refuses a directory that has lost entries. A torn tail is no loss, because it was never acknowledged.
-    static func read(_ path: String, _ loss: LossGuard) throws(Failure) -> StoppedMember {
+    static func read(_ path: String, _ loss: LossGuard) throws(ToolError) -> StoppedMember {
         let member = try StoppedMember(path)
         if !member.isIntact {
             try loss.check(member.remarks.joined(separator: "\n"), remedy: "use another member's directory or a backup", code: .damaged)
@@ -26,16 +26,16 @@ struct StoppedMember: ~Copyable {
         return member
     }
 
-    private init(_ path: String) throws(Failure) {
+    private init(_ path: String) throws(ToolError) {
         self.path = path
         let directory: ReadOnlyDirectory
-        do { directory = try ReadOnlyDirectory(path: path) } catch { throw Failure(.directory(error)) }
+        do { directory = try ReadOnlyDirectory(path: path) } catch { throw ToolError(.directory(error)) }
         guard let found = Salvage(directory) else {
-            throw Failure("there is no member in \(path), or none that can be recognized", code: .usage)
+            throw ToolError("there is no member in \(path), or none that can be recognized", code: .usage)
         }
         // An empty store must not look like a rescued one.
         guard found.index > 0 || found.missing.isEmpty else {
-            throw Failure(
+            throw ToolError(
                 "\(path) cannot be restored: it has no intact snapshot, and the start of its log is missing. Keep it, and "
                     + "look for another member's directory or a backup. " + found.missing.joined(separator: "; "), code: .damaged)
         }

@@ -64,7 +64,7 @@ final class KubernetesBench {
         try await client.connect()
         let prefix = Bytes(utf8: settings.prefix)
         guard try await client.read(.count(prefix)).count == 0 else {
-            throw Failure("the prefix \(prefix) already holds keys", hint: "choose another --prefix, or delete them")
+            throw ToolError("the prefix \(prefix) already holds keys", hint: "choose another --prefix, or delete them")
         }
         try await compactor.prepare()
     }
@@ -155,7 +155,7 @@ final class KubernetesBench {
     private func interrupt() {
         if let interruptedAt {
             // A wrapper such as timeout(1) signals both the process and its group.
-            if Loop.now - interruptedAt > .milliseconds(200) { client.abort(Failure("interrupted", code: .noAnswer)) }
+            if Loop.now - interruptedAt > .milliseconds(200) { client.abort(ToolError("interrupted", code: .noAnswer)) }
             return
         }
         interruptedAt = Loop.now
@@ -167,9 +167,9 @@ final class KubernetesBench {
 
     private static func seconds(since start: Instant) -> Double { Double((Loop.now - start).nanoseconds) / 1e9 }
 
-    private static func failure(_ error: any Error) -> Failure {
+    private static func failure(_ error: any Error) -> ToolError {
         let hint = EtcdStatus.noSpace ~= error ? "lower --keys, --value-size or --compact-every, or raise the store's quota" : nil
-        return error as? Failure ?? Failure("the cluster refused a request: \(error)", hint: hint)
+        return error as? ToolError ?? ToolError("the cluster refused a request: \(error)", hint: hint)
     }
 }
 

@@ -16,7 +16,7 @@ struct KubernetesReport {
     var termChanges: UInt64?
     /// Nil unless the read-back completed.
     var verifySeconds: Double?
-    var failure: Failure?
+    var failure: ToolError?
 
     func printed(_ format: OutputFormat) -> Printed {
         var printed = format == .json ? Printed(line: json.text) : Printed(lines: lines)
@@ -45,7 +45,7 @@ struct KubernetesReport {
     private var heading: [String] {
         let sizes = Set([settings.podSizes.lowerBound, settings.podSizes.upperBound]).sorted().map { Self.size(Double($0)) }
         let pace = settings.rate.map { "at \(Int($0).grouped) ops/s" } ?? "with \(settings.workers.grouped) in flight"
-        let compaction = compactionInterval.map { "compaction every \(Durations.text($0))" } ?? "no compaction"
+        let compaction = compactionInterval.map { "compaction every \(Rounded.text($0))" } ?? "no compaction"
         return [
             "kubernetes: \(Self.counted(settings.pods, "pod")) of \(sizes.joined(separator: " to ")), "
                 + "\(Self.counted(settings.nodes, "node")), \(Self.counted(2 * settings.watchers, "watcher"))",
@@ -58,9 +58,9 @@ struct KubernetesReport {
         let kinds = BenchLog.Kind.allCases.map { ($0.name(separator: " "), log.kinds[$0.rawValue]) }
         for (name, kind) in kinds + [("all", all), ("watch delay", log.statistics.events)] where kind.count > 0 {
             let rate = kind.rate(seconds: seconds)
-            let times = [kind.percentile(50), kind.percentile(99), kind.longest].map(Durations.text)
+            let times = [kind.percentile(50), kind.percentile(99), kind.longest].map(Rounded.text)
             table.add(
-                [name, rate < 10 ? Durations.fixed(rate, places: 1) : Int(rate.rounded()).grouped] + times + [Int(kind.count).grouped])
+                [name, rate < 10 ? Rounded.fixed(rate, places: 1) : Int(rate.rounded()).grouped] + times + [Int(kind.count).grouped])
         }
         return table.lines
     }
@@ -111,7 +111,7 @@ struct KubernetesReport {
 
     private static func counted(_ count: Int, _ noun: String) -> String { "\(count.grouped) \(noun)\(count == 1 ? "" : "s")" }
     private static func size(_ bytes: Double?) -> String { bytes.map { ProgressBar.size(UInt64($0)) } ?? "unavailable" }
-    private static func time(_ seconds: Double?) -> String { seconds.map { Durations.decimal($0) + " s" } ?? "unavailable" }
+    private static func time(_ seconds: Double?) -> String { seconds.map { Rounded.decimal($0) + " s" } ?? "unavailable" }
 
     // MARK: JSON
 

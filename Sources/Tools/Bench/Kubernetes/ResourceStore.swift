@@ -108,7 +108,7 @@ struct ResourceStore {
     /// Repeats the list until it could be checked.
     func relist(namespace: Int) async throws -> (revision: UInt64, count: Int) {
         for _ in 0..<100 { if let result = try await list(namespace: namespace) { return result } }
-        throw Failure("cannot list \(factory.folder): the store compacts each revision before its last page is read")
+        throw ToolError("cannot list \(factory.folder): the store compacts each revision before its last page is read")
     }
 
     func readBack() async throws {

@@ -43,7 +43,7 @@ struct TokenFile {
         }
     }
 
-    private func tokens() throws(Failure) -> [SavedToken] {
+    private func tokens() throws(ToolError) -> [SavedToken] {
         String(decoding: try readSmallFile(path) ?? [], as: UTF8.self).split(separator: "\n").compactMap { line in
             let words = line.split(separator: " ").map(String.init)
             guard words.count > 2, let cluster = UInt64(words[1], radix: 16) else { return nil }

@@ -36,7 +36,7 @@ struct DashboardArguments: Tool {
         }
         let url: String
         do { url = try started.take()?.get() ?? "" } catch {
-            return Failure("\(error)", hint: "choose another --port", code: .unavailable).printed
+            return ToolError("\(error)", hint: "choose another --port", code: .unavailable).printed
         }
         let mode = allowWrites ? "It can change the cluster." : "It is read-only; --allow-writes lets it change the cluster."
         let json = JSONText.of([("url", url), ("read_only", !allowWrites)]).text
@@ -48,7 +48,7 @@ struct DashboardArguments: Tool {
     }
 
     /// The first one serves the page. A member that was given under an address of its own, as through a tunnel, is reached there.
-    private static func members(_ client: Client) throws(Failure) -> [Relay.Member] {
+    private static func members(_ client: Client) throws(ToolError) -> [Relay.Member] {
         let (first, all) = try client.waiting { () async throws(ClientError) in (try await client.status(), await client.statusOfAll()) }
         let names = [first.name] + Set(all.map(\.name)).subtracting([first.name, ""]).sorted()
         return names.compactMap { name in

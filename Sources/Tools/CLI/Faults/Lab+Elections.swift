@@ -15,7 +15,7 @@ extension Lab {
     /// Longer than a member refuses votes after it heard a leader (dissertation 4.2.3), with the usual timeouts.
     static let deafness = Interval.milliseconds(250)
 
-    func timeout(_ name: String) async throws(Failure) -> Printed {
+    func timeout(_ name: String) async throws(ToolError) -> Printed {
         let members = try await members()
         try check([name], among: members)
         let before = try Self.newest(members)
@@ -24,7 +24,7 @@ extension Lab {
             try await client.expireElectionTimer(at: member.endpoint)
         }
         guard silent.isEmpty else {
-            throw Failure("\(name) does not answer", hint: "is it stopped, or frozen? \(command("show"))", code: .noAnswer)
+            throw ToolError("\(name) does not answer", hint: "is it stopped, or frozen? \(command("show"))", code: .noAnswer)
         }
         await sleep(Self.watching)
         let after = try Self.newest(try await self.members())
@@ -36,16 +36,16 @@ extension Lab {
         return printed(["\(name)'s election timer ran out.", what], Self.facts(before, after))
     }
 
-    func splitVote() async throws(Failure) -> Printed {
+    func splitVote() async throws(ToolError) -> Printed {
         let members = try await members()
         _ = try await faults(of: members)
         let before = try Self.newest(members)
         guard let leader = members.first(where: { $0.name == before.leader && $0.status != nil }) else {
-            throw Failure("cannot split the vote: there is no leader", hint: "try again when there is a leader: \(command("heal"))")
+            throw ToolError("cannot split the vote: there is no leader", hint: "try again when there is a leader: \(command("heal"))")
         }
         let others = members.filter { $0.name != leader.name && $0.status != nil && $0.status?.role != .learner }
         guard others.count > 1 else {
-            throw Failure("\(others.count) other voters are reachable: a split vote needs at least two")
+            throw ToolError("\(others.count) other voters are reachable: a split vote needs at least two")
         }
         _ = try await cut([[leader.name], members.map(\.name).filter { $0 != leader.name }], members)
         await sleep(Self.deafness)
@@ -73,7 +73,7 @@ extension Lab {
     }
 
     /// The newest term that anybody knows, and its leader as far as anybody answers who knows it.
-    static func newest(_ members: [LabMember]) throws(Failure) -> (term: UInt64, leader: String) {
+    static func newest(_ members: [LabMember]) throws(ToolError) -> (term: UInt64, leader: String) {
         let statuses = members.compactMap(\.status)
         let term = statuses.map(\.term).max() ?? 0
         let leader = statuses.first { $0.term == term && !$0.leader.isEmpty }?.leader
@@ -81,7 +81,7 @@ extension Lab {
     }
 
     /// Looks until one of these leads in a newer term, or patience is at its end.
-    private func winner(among names: [String], after term: UInt64) async throws(Failure) -> (term: UInt64, leader: String) {
+    private func winner(among names: [String], after term: UInt64) async throws(ToolError) -> (term: UInt64, leader: String) {
         let deadline = Loop.now + Self.electionPatience
         while true {
             let statuses = try await members().filter { names.contains($0.name) }.compactMap(\.status)

@@ -6,13 +6,13 @@ import Wire
 
 // Partitions, and messages that are lost.
 extension Lab {
-    func partition(_ named: [[String]]) async throws(Failure) -> Printed {
+    func partition(_ named: [[String]]) async throws(ToolError) -> Printed {
         let members = try await members()
         try check(Array(named.joined()), among: members)
         let rest = members.map(\.name).filter { name in !named.joined().contains(name) }
         let sides = rest.isEmpty ? named : named + [rest]
         guard sides.count > 1 else {
-            throw Failure("all members are on one side", hint: "to restore all links: \(command("heal"))")
+            throw ToolError("all members are on one side", hint: "to restore all links: \(command("heal"))")
         }
         _ = try await faults(of: members)
         let silent = try await cut(sides, members)
@@ -23,7 +23,7 @@ extension Lab {
     }
 
     /// Each member is told of all others, so that a partition takes the place of the one before it.
-    func cut(_ sides: [[String]], _ members: [LabMember]) async throws(Failure) -> [String] {
+    func cut(_ sides: [[String]], _ members: [LabMember]) async throws(ToolError) -> [String] {
         let names = members.map(\.name)
         func side(_ name: String) -> Int? { sides.firstIndex { $0.contains(name) } }
         var orders: [String: [Wire.Link]] = [:]
@@ -40,7 +40,7 @@ extension Lab {
         }
     }
 
-    func heal() async throws(Failure) -> Printed {
+    func heal() async throws(ToolError) -> Printed {
         let members = try await members()
         let silent = try await tell(members) { client, member throws(ClientError) in
             try await client.heal(at: member.endpoint)
@@ -54,12 +54,12 @@ extension Lab {
                     + "\(command("resume"))")
     }
 
-    func drop(_ kind: Wire.MessageKind, from: String?, to: String, _ count: UInt64) async throws(Failure) -> Printed {
+    func drop(_ kind: Wire.MessageKind, from: String?, to: String, _ count: UInt64) async throws(ToolError) -> Printed {
         let members = try await members()
         try check((from.map { [$0] } ?? []) + (to.isEmpty ? [] : [to]), among: members)
         // Nobody sends to itself.
         let senders = members.filter { from == nil ? $0.name != to : $0.name == from }
-        guard from != to, !senders.isEmpty else { throw Failure("a member sends no messages to itself") }
+        guard from != to, !senders.isEmpty else { throw ToolError("a member sends no messages to itself") }
         let silent = try await tell(senders) { client, member throws(ClientError) in
             try await client.dropNext(Wire.Drop(kind: kind, peer: to, count: count), at: member.endpoint)
         }
@@ -73,7 +73,7 @@ extension Lab {
 
     // MARK: What stands
 
-    func show(_ directory: String) async throws(Failure) -> Printed {
+    func show(_ directory: String) async throws(ToolError) -> Printed {
         let members = try await members()
         let found = try await faults(of: members)
         // None when no `up` runs there: then nobody knows.

@@ -7,7 +7,7 @@ extension Lab {
     /// How long `up` may take to do it.
     private static let patience = Interval.seconds(8)
 
-    func process(_ verb: UpOrder.Verb, _ name: String?, _ directory: String) throws(Failure) -> Printed {
+    func process(_ verb: UpOrder.Verb, _ name: String?, _ directory: String) throws(ToolError) -> Printed {
         guard let name else {
             let frozen = try Self.processes(in: directory).filter { $0.state == .frozen }.map(\.name)
             for name in frozen { _ = try Self.ask(.member(.resume, name), directory) }
@@ -27,25 +27,25 @@ extension Lab {
     }
 
     /// The processes of the members that `up` started in this directory.
-    static func processes(in directory: String) throws(Failure) -> [LabProcess] {
+    static func processes(in directory: String) throws(ToolError) -> [LabProcess] {
         try ask(.list, directory).split(separator: "\n").compactMap { LabProcess(String($0)) }
     }
 
     /// What `up` says to an order, without its `ok`.
-    private static func ask(_ order: UpOrder, _ directory: String) throws(Failure) -> String {
+    private static func ask(_ order: UpOrder, _ directory: String) throws(ToolError) -> String {
         let answer: String
         do throws(LocalSocket.Failure) {
             answer = try LocalSocket.ask(order.text, in: directory, within: patience)
         } catch {
-            guard error.isAbsent else { throw Failure("\(error)", code: .noAnswer) }
-            throw Failure(
+            guard error.isAbsent else { throw ToolError("\(error)", code: .noAnswer) }
+            throw ToolError(
                 "no `swiftwater up` is running in \(directory): only the process that started the members can stop and restart them",
                 hint: "pass its directory with --data-dir; for members started another way, use kill -9 to stop and kill -STOP to freeze"
             )
         }
         let words = answer.split(maxSplits: 1, omittingEmptySubsequences: false) { $0 == " " || $0 == "\n" }
         let said = words.count == 2 ? String(words[1]) : ""
-        guard words.first == "ok" else { throw Failure(words.first == "no" ? said : "`swiftwater up` answers: \(answer)") }
+        guard words.first == "ok" else { throw ToolError(words.first == "no" ? said : "`swiftwater up` answers: \(answer)") }
         return said
     }
 }

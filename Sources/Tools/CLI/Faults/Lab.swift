@@ -13,7 +13,7 @@ struct Lab: Sendable {
 
     /// Never throws: what cannot be done is printed, with what to do about it.
     func carryOut(_ order: LabOrder) async -> Printed {
-        do throws(Failure) {
+        do throws(ToolError) {
             switch order {
             case .show(let directory): return try await show(directory ?? UpPlan.defaultDirectory)
             case .partition(let sides): return try await partition(sides)
@@ -44,14 +44,14 @@ struct Lab: Sendable {
     // MARK: Members
 
     /// All members of the cluster, as those that answer name them; in order of their names.
-    func members() async throws(Failure) -> [LabMember] {
+    func members() async throws(ToolError) -> [LabMember] {
         let reports = await client.statusOfAll()
         guard reports.contains(where: \.hasAnswered) else {
             let why = reports.compactMap { report -> String? in
                 guard case .failure(let error) = report.answer else { return nil }
                 return "  \(report.endpoint): \(error.brief)"
             }
-            throw Failure(
+            throw ToolError(
                 (["no member answers"] + why).joined(separator: "\n"),
                 hint: "start a cluster with: swiftwater up --enable-faults; or name one with --endpoints", code: .noAnswer)
         }
@@ -59,20 +59,20 @@ struct Lab: Sendable {
     }
 
     /// Refuses before anything is done when a name is unknown.
-    func check(_ names: [String], among members: [LabMember]) throws(Failure) {
+    func check(_ names: [String], among members: [LabMember]) throws(ToolError) {
         guard let stranger = names.first(where: { name in !members.contains { $0.name == name } }) else { return }
-        throw Failure("there is no member '\(stranger)'", hint: "there are \(members.map(\.name).joined(separator: ", "))")
+        throw ToolError("there is no member '\(stranger)'", hint: "there are \(members.map(\.name).joined(separator: ", "))")
     }
 
     /// The faults of each member that answers; refuses when one of them has no switch.
-    func faults(of members: [LabMember]) async throws(Failure) -> [(member: LabMember, state: Wire.FaultState)] {
+    func faults(of members: [LabMember]) async throws(ToolError) -> [(member: LabMember, state: Wire.FaultState)] {
         var found: [(LabMember, Wire.FaultState)] = []
         for member in members where member.status != nil {
             do throws(ClientError) {
                 found.append((member, try await client.faults(at: member.endpoint)))
             } catch {
                 guard case .rejected(let status) = error.kind, status.code == .unimplemented else { continue }
-                throw Failure(
+                throw ToolError(
                     "\(member.name) was started without --enable-faults: faults cannot be injected",
                     hint: "start the cluster again with: swiftwater up --enable-faults")
             }
@@ -83,7 +83,7 @@ struct Lab: Sendable {
     /// Tells members something, all at the same time; gives the names of those that did not hear it.
     func tell(
         _ members: [LabMember], _ order: @escaping @Sendable (Client, LabMember) async throws(ClientError) -> Void
-    ) async throws(Failure) -> [String] {
+    ) async throws(ToolError) -> [String] {
         let client = client
         let outcomes = await withTaskGroup(of: (String, ClientError?).self) { group in
             for member in members {
@@ -103,7 +103,7 @@ struct Lab: Sendable {
         for case (let name, let error?) in outcomes {
             if case .rejected(let status) = error.kind {
                 let text = status.code == .unimplemented ? "it was started without --enable-faults" : error.brief
-                throw Failure("\(name) refuses: \(text)")
+                throw ToolError("\(name) refuses: \(text)")
             }
         }
         return outcomes.filter { $0.1 != nil }.map(\.0)
@@ -111,7 +111,7 @@ struct Lab: Sendable {
 
     // MARK: Printing
 
-    func printed(_ failure: Failure) -> Printed {
+    func printed(_ failure: ToolError) -> Printed {
         guard style == .json else { return Printed(errors: "\(failure)\n", code: failure.code) }
         var members: [(String, any JSONValue)] = [("error", failure.message)]
         if let hint = failure.hint { members.append(("hint", hint)) }

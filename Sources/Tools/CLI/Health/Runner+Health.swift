@@ -74,12 +74,12 @@ extension Runner {
         let results = await withTaskGroup { group in
             for endpoint in endpoints {
                 group.addTask { [began = Loop.now] in
-                    (endpoint: "\(endpoint)", problem: await problem(at: endpoint), took: Durations.text(Loop.now - began))
+                    (endpoint: "\(endpoint)", problem: await problem(at: endpoint), took: Rounded.text(Loop.now - began))
                 }
             }
             return await group.reduce(into: []) { $0.append($1) }.sorted { $0.endpoint < $1.endpoint }
         }
-        let code = !results.isEmpty && results.allSatisfy { $0.problem == nil } ? ExitCode.done : .unhealthyEndpoint
+        let code = !results.isEmpty && results.allSatisfy { $0.problem == nil } ? ExitStatus.done : .unhealthyEndpoint
         guard style == .json else {
             let healthy = results.filter { $0.problem == nil }.map { "\($0.endpoint) is healthy: took = \($0.took)" }
             var printed = Printed(lines: healthy, code: code)

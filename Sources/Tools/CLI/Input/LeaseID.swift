@@ -28,7 +28,7 @@ extension Runner {
     func run(_ request: Request, resolving id: LeaseID) async throws(ClientError) -> Printed {
         guard let hex = id.alternative, try await client.timeToLive(of: hex).lease.ttlMs > 0 else { return await run(request) }
         guard try await client.timeToLive(of: id.value).lease.ttlMs > 0 else { return await run(request.replacingLease(id.value, hex)) }
-        return Failure(
+        return ToolError(
             "lease ID \(id.value) is ambiguous: it names one lease in decimal and another in hexadecimal",
             hint: "use 0x\(id.value) for the ID that etcdctl printed, or 0x\(String(id.value, radix: 16)) for the decimal one", code: .usage
         ).printed

@@ -18,7 +18,7 @@ package struct ClusterPrinter: Sendable {
     /// A row for each member: what it says of itself, or why it says nothing.
     func status(_ reports: [MemberReport], signInFailure: ClientError? = nil) -> Printed {
         let health = HealthReport(reports, signInFailure: signInFailure)
-        let code: ExitCode = reports.contains(where: \.hasAnswered) ? .done : signInFailure == nil ? .noAnswer : health.exitCode
+        let code: ExitStatus = reports.contains(where: \.hasAnswered) ? .done : signInFailure == nil ? .noAnswer : health.exitCode
         let upgrade = UpgradeState(reports.compactMap(\.status))
         guard style != .json else {
             var fields: [(String, any JSONValue)] = [
@@ -34,14 +34,14 @@ package struct ClusterPrinter: Sendable {
         ])
         for report in reports {
             let name = report.name.isEmpty ? "?" : report.name
-            let lag = Self.lagMs(of: name, in: reports).map { "lag \(Durations.fixed(Double($0) / 1_000, places: 2)) s" }
+            let lag = Self.lagMs(of: name, in: reports).map { "lag \(Rounded.fixed(Double($0) / 1_000, places: 2)) s" }
             switch report.answer {
             case .success(let status):
                 table.add(
                     [
                         name, "\(report.endpoint)", Self.role(status), "\(status.term)",
                         status.leader.isEmpty ? "-" : status.leader, "\(status.lastLogIndex)", "\(status.commitIndex)",
-                        "\(status.appliedIndex)", Durations.text(report.roundTrip), Self.quotaUse(status),
+                        "\(status.appliedIndex)", Rounded.text(report.roundTrip), Self.quotaUse(status),
                     ],
                     note: Self.joined(lag, Self.note(on: name, in: reports) ?? status.certificateSecondsLeft.flatMap(Self.warning)))
             case .failure:
@@ -87,7 +87,7 @@ package struct ClusterPrinter: Sendable {
         let furthest = statuses.filter { $0.archive != nil }.max { $0.archive?.revision ?? 0 < $1.archive?.revision ?? 0 }
         guard let witness = leader?.archive != nil ? leader : furthest, let archive = witness.archive else { return [] }
         var lag = witness.isArchiveUpToDate ? "up to date" : "lag unknown"
-        if archive.lagMs > 0 { lag = "lag \(Durations.fixed(Double(archive.lagMs) / 1_000, places: 2)) s" }
+        if archive.lagMs > 0 { lag = "lag \(Rounded.fixed(Double(archive.lagMs) / 1_000, places: 2)) s" }
         var lines = ["", "archive \(shown(archive.url)): revision \(archive.revision), \(lag)"]
         if !archive.problem.isEmpty { lines.append("  failing: \(shown(archive.problem))") }
         if !archive.restoreObstacle.isEmpty {
@@ -115,7 +115,7 @@ package struct ClusterPrinter: Sendable {
     private static func quotaUse(_ status: Wire.Status) -> String {
         let used = ProgressBar.size(status.storeBytes)
         guard status.quotaBytes > 0 else { return "\(used), no quota" }
-        let percent = Durations.fixed(100 * Double(status.storeBytes) / Double(status.quotaBytes), places: 1)
+        let percent = Rounded.fixed(100 * Double(status.storeBytes) / Double(status.quotaBytes), places: 1)
         return "\(used) of \(ProgressBar.size(status.quotaBytes)) (\(status.isStoreFull ? "full: delete keys" : percent + "%"))"
     }
 

@@ -79,7 +79,7 @@ struct TopView: Sendable {
 
     private static func short(_ number: Double, step: Double, _ units: ArraySlice<String>) -> String {
         guard number < 999.5 || units.count == 1 else { return short(number / step, step: step, units.dropFirst()) }
-        return (number < 0.05 ? "<.1" : number < 9.95 ? Durations.fixed(number, places: 1) : "\(UInt64(number.rounded()))")
+        return (number < 0.05 ? "<.1" : number < 9.95 ? Rounded.fixed(number, places: 1) : "\(UInt64(number.rounded()))")
             + (units.first ?? "")
     }
 }

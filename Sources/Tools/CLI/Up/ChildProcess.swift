@@ -20,10 +20,10 @@ package final class ChildProcess: Sendable {
         }
 
         /// As a shell reports it.
-        var exitCode: ExitCode {
+        var exitCode: ExitStatus {
             switch self {
-            case .exited(let code): ExitCode(rawValue: code)
-            case .killed(let signal): ExitCode(rawValue: 128 + signal)
+            case .exited(let code): ExitStatus(rawValue: code)
+            case .killed(let signal): ExitStatus(rawValue: 128 + signal)
             }
         }
 
@@ -43,7 +43,7 @@ package final class ChildProcess: Sendable {
     /// client's certificate for its own.
     package init(
         program: String, arguments: [String], log: String, onEnd: @escaping @Sendable (Ending) -> Void
-    ) throws(Failure) {
+    ) throws(ToolError) {
         id = try Self.spawn(([program] + arguments).map(Bytes.init(utf8:)), inherits: { !$0.hasPrefix("SWIFTWATER_") }) { actions in
             posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
             posix_spawn_file_actions_addopen(&actions, 1, log, O_WRONLY | O_CREAT | O_APPEND, 0o644)
@@ -53,7 +53,7 @@ package final class ChildProcess: Sendable {
     }
 
     /// Has the shell run a command, which reads `input` and writes where we do. `environment`: `NAME=value` each, beside ours.
-    init(shell command: Bytes, environment: [Bytes], input: Int32, onEnd: @escaping @Sendable (Ending) -> Void) throws(Failure) {
+    init(shell command: Bytes, environment: [Bytes], input: Int32, onEnd: @escaping @Sendable (Ending) -> Void) throws(ToolError) {
         id = try Self.spawn(["/bin/sh", "-c", command], environment) { posix_spawn_file_actions_adddup2(&$0, input, 0) }
         DispatchQueue(label: "sh").async { onEnd(self.wait()) }
     }
@@ -61,7 +61,7 @@ package final class ChildProcess: Sendable {
     /// Runs this program again, in our process group. `words` start with its new name.
     init(
         copyOfThisProgram words: [Bytes], environment: [Bytes], passing descriptor: Int32, onEnd: @escaping @Sendable (Ending) -> Void
-    ) throws(Failure) {
+    ) throws(ToolError) {
         // The link still works after an upgrade has replaced the file.
         let program = access("/proc/self/exe", X_OK) == 0 ? "/proc/self/exe" : CommandLine.arguments[0]
         id = try Self.spawn(words, environment, program: program, ownGroup: false) { actions in
@@ -71,7 +71,7 @@ package final class ChildProcess: Sendable {
     }
 
     /// Starts a program that outlives this one, without input or output. Returns its process id.
-    package static func detach(_ words: [String], environment: [String]) throws(Failure) -> pid_t {
+    package static func detach(_ words: [String], environment: [String]) throws(ToolError) -> pid_t {
         try spawn(words.map(Bytes.init(utf8:)), environment.map(Bytes.init(utf8:))) { actions in
             for descriptor: Int32 in 0...2 { posix_spawn_file_actions_addopen(&actions, descriptor, "/dev/null", O_RDWR, 0) }
         }
@@ -107,7 +107,7 @@ package final class ChildProcess: Sendable {
     static func spawn(
         _ words: [Bytes], _ environment: [Bytes] = [], program: String? = nil, ownGroup: Bool = true,
         inherits: (String) -> Bool = { _ in true }, files: (inout posix_spawn_file_actions_t) -> Void
-    ) throws(Failure) -> pid_t {
+    ) throws(ToolError) -> pid_t {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
@@ -143,7 +143,7 @@ package final class ChildProcess: Sendable {
         defer { free(path) }
         let failure = posix_spawnp(&id, path, &actions, &attributes, &arguments, &variables)
         guard failure == 0 else {
-            throw Failure("cannot start \(words[0]): \(String(cString: strerror(failure)))")
+            throw ToolError("cannot start \(words[0]): \(String(cString: strerror(failure)))")
         }
         return id
     }

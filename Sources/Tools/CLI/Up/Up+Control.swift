@@ -120,7 +120,7 @@ extension Up {
         _ member: UpPlan.Member, _ answer: Answer, _ feed: AsyncStream<Event>.Continuation, _ members: inout Members
     ) {
         guard !members.isStopping else { return answer.put("no the cluster is being stopped") }
-        do throws(Failure) {
+        do throws(ToolError) {
             let child = try start(member, feed, &members)
             print("\(member.name) restarted on request: process \(child.id).")
             answer.put("ok \(member.name) restarted as process \(child.id)")

@@ -11,14 +11,14 @@ struct DirectoryLock {
     private let descriptor: Int32
 
     /// Makes the directory when it is missing.
-    init(_ directory: String) throws(Failure) {
+    init(_ directory: String) throws(ToolError) {
         try makeDirectory(directory)
         let path = directory + "/lock"
         let descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o644)
-        guard descriptor >= 0 else { throw Failure(cannot: "open", path) }
+        guard descriptor >= 0 else { throw ToolError(cannot: "open", path) }
         guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
             close(descriptor)
-            throw Failure("another `swiftwater up` is running in \(directory)")
+            throw ToolError("another `swiftwater up` is running in \(directory)")
         }
         self.descriptor = descriptor
     }
@@ -27,15 +27,15 @@ struct DirectoryLock {
 }
 
 /// Makes a directory and those it lies in.
-package func makeDirectory(_ path: String) throws(Failure) {
-    do { try Folder.make(path, mode: 0o755) } catch { throw Failure("cannot make the directory \(error.path.abridged): \(error)") }
-    guard access(path + "/", F_OK) == 0 else { throw Failure("\(path) is not a directory") }
+package func makeDirectory(_ path: String) throws(ToolError) {
+    do { try Folder.make(path, mode: 0o755) } catch { throw ToolError("cannot make the directory \(error.path.abridged): \(error)") }
+    guard access(path + "/", F_OK) == 0 else { throw ToolError("\(path) is not a directory") }
 }
 
 /// A small text file without its carriage returns; nil when there is none.
-func readSmallFile(_ path: String) throws(Failure) -> [UInt8]? {
+func readSmallFile(_ path: String) throws(ToolError) -> [UInt8]? {
     do { return try File.text(at: path).filter { $0 != 13 } } catch {
-        guard error.code == ENOENT else { throw Failure("cannot read \(path.abridged): \(error)") }
+        guard error.code == ENOENT else { throw ToolError("cannot read \(path.abridged): \(error)") }
         return nil
     }
 }
@@ -64,25 +64,25 @@ extension Up {
     }
 
     /// Checks that the members can be started here. True when the cluster is a new one.
-    func prepare() throws(Failure) -> Bool {
+    func prepare() throws(ToolError) -> Bool {
         guard access(server, X_OK) == 0 else {
-            throw Failure("\(server) is missing: it is built together with this program")
+            throw ToolError("\(server) is missing: it is built together with this program")
         }
         for member in plan.members {
             guard let text = try readSmallFile(plan.processFile(member)),
                 let id = pid_t(String(decoding: text, as: UTF8.self).filter { !$0.isWhitespace }),
                 Self.program(of: id) == server
             else { continue }
-            throw Failure(
+            throw ToolError(
                 "\(member.name) is still running as process \(id) from an earlier start. Stop it first: kill \(id)")
         }
         for member in plan.members {
             if isTaken(member.address) {
-                throw Failure(
+                throw ToolError(
                     "the port of \(member.name), \(member.address), is in use; choose another --base-port")
             }
             if let http = member.http, isTaken(http) {
-                throw Failure(
+                throw ToolError(
                     "the dashboard's port of \(member.name), \(http), is in use. See --http-base-port")
             }
         }
@@ -91,7 +91,7 @@ extension Up {
     }
 
     /// Those that are missing.
-    private func makeCertificates() throws(Failure) {
+    private func makeCertificates() throws(ToolError) {
         let certificates = plan.certificates
         if !certificates.hasAuthority { _ = try certificates.makeAuthority("swiftwater up", days: 3650) }
         if access(certificates.revocations, F_OK) != 0 { try certificates.writeRevocations(nil, adding: []) }
@@ -102,16 +102,16 @@ extension Up {
     }
 
     /// For what `up` itself asks the members: by a member's certificate, which needs no user.
-    func credentials() throws(Failure) -> CredentialStore? {
+    func credentials() throws(ToolError) -> CredentialStore? {
         guard plan.usesTLS else { return nil }
         let (certificates, name) = (plan.certificates, plan.members[0].name)
         let files = CredentialFiles(
             certificate: certificates.certificate(name), key: certificates.key(name), authorities: certificates.authority)
-        do { return try CredentialStore(files) } catch { throw Failure("\(error)") }
+        do { return try CredentialStore(files) } catch { throw ToolError("\(error)") }
     }
 
     /// What the page must show before it may disturb members. It stays the same, so that an open page goes on after a restart.
-    func laboratoryToken() throws(Failure) -> String {
+    func laboratoryToken() throws(ToolError) -> String {
         let path = plan.directory + "/token"
         if let bytes = try readSmallFile(path), !bytes.isEmpty {
             return String(decoding: bytes, as: UTF8.self).filter { !$0.isWhitespace }

@@ -38,7 +38,7 @@ package struct Up: Sendable {
     }
 
     /// Runs until Ctrl-C, or until no member is left.
-    func run() async -> ExitCode {
+    func run() async -> ExitStatus {
         do {
             let lock = try DirectoryLock(plan.directory)
             defer { lock.release() }
@@ -50,14 +50,14 @@ package struct Up: Sendable {
         }
     }
 
-    private func run(isNew: Bool, token: String?, _ credentials: CredentialStore?) async -> ExitCode {
+    private func run(isNew: Bool, token: String?, _ credentials: CredentialStore?) async -> ExitStatus {
         let (events, feed) = AsyncStream.makeStream(of: Event.self)
         let interrupts = Interrupts([SIGINT, SIGTERM, SIGHUP]) { feed.yield(.signal($0)) }
         defer { interrupts.end() }
         var members = Members(token: token)
         print(isNew ? "Starting \(count) in \(plan.directory) …" : "Bringing back \(count) from \(plan.directory) …")
         for member in plan.members {
-            do throws(Failure) {
+            do throws(ToolError) {
                 let child = try start(member, feed, &members)
                 print("  \(member.name)  \(member.address)  process \(child.id)  log \(plan.log(member))")
             } catch {
@@ -75,7 +75,7 @@ package struct Up: Sendable {
 
     func start(
         _ member: UpPlan.Member, _ feed: AsyncStream<Event>.Continuation, _ members: inout Members
-    ) throws(Failure) -> ChildProcess {
+    ) throws(ToolError) -> ChildProcess {
         // The page of a member that is stopped goes on with the others: they know it from the start.
         let pages = plan.members.compactMap { $0.http?.description }.joined(separator: ",")
         let web = member.http == nil ? [] : ["--http-names", pages] + (plan.enablesFaults ? ["--control", plan.directory] : [])
@@ -94,7 +94,7 @@ package struct Up: Sendable {
         var running: [String: ChildProcess] = [:]
         var hasLeader = false
         var isStopping = false
-        var code = ExitCode.done
+        var code = ExitStatus.done
         /// What ends on somebody's order, and who waits for it.
         var ordered: [String: [(UpOrder.Verb, Answer)]] = [:]
         /// What was stopped on an order, and can be restarted on one.
@@ -105,7 +105,7 @@ package struct Up: Sendable {
 
     private func obey(
         _ events: AsyncStream<Event>, _ feed: AsyncStream<Event>.Continuation, _ members: inout Members, isNew: Bool
-    ) async -> ExitCode {
+    ) async -> ExitStatus {
         if members.running.isEmpty { return .clusterError }
         for await event in events {
             switch event {

@@ -42,6 +42,6 @@ package final class ProgressBar: @unchecked Sendable {
     package static func size(_ bytes: UInt64) -> String {
         let units = [("GiB", 30), ("MiB", 20), ("KiB", 10)]
         guard let (name, shift) = units.first(where: { bytes >= 1 << UInt64($0.1) }) else { return "\(bytes) bytes" }
-        return Durations.fixed(Double(bytes) / Double(1 << UInt64(shift)), places: 1) + " " + name
+        return Rounded.fixed(Double(bytes) / Double(1 << UInt64(shift)), places: 1) + " " + name
     }
 }

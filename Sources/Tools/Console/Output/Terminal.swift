@@ -8,16 +8,16 @@ package let outputIsTerminal = isatty(STDOUT_FILENO) == 1
 /// The most that a value or a transaction may take.
 let maxInputBytes = 64 << 20
 
-private let firstOutputFailure = Mutex<Failure?>(nil)
+private let firstOutputFailure = Mutex<ToolError?>(nil)
 /// Why `writeAll` failed. A closed pipe is no failure: its reader has all that it wants.
-package var outputFailure: Failure? { firstOutputFailure.withLock { $0 } }
+package var outputFailure: ToolError? { firstOutputFailure.withLock { $0 } }
 
 /// Writes all of it to standard output, escaped if that is a terminal. False when nobody reads it any more, or it cannot be written.
 @Sendable package func writeAll(_ bytes: [UInt8]) -> Bool {
     StatusLine.makeWay()
     if write(outputIsTerminal ? Quoting.forTerminal(bytes) : bytes, to: STDOUT_FILENO) { return true }
     guard errno != EPIPE else { return false }
-    let failure = Failure("write", on: "standard output")
+    let failure = ToolError("write", on: "standard output")
     firstOutputFailure.withLock { $0 = $0 ?? failure }
     return false
 }

@@ -55,20 +55,20 @@ package final class RecordReader {
     }
 
     /// Reads the whole file from its start, and returns what an import of it would lose.
-    package static func read(_ file: ImportFile, _ each: @escaping (ImportRecord) throws(Failure) -> Void) throws(Failure) -> [String] {
+    package static func read(_ file: ImportFile, _ each: @escaping (ImportRecord) throws(ToolError) -> Void) throws(ToolError) -> [String] {
         try file.rewind()
-        var readFailure: Failure?
+        var readFailure: ToolError?
         let json = JSONReader(maxTokenBytes: maxValueBytes) {
-            do throws(Failure) { if readFailure == nil { return Bytes(try file.nextChunk()) } } catch { readFailure = error }
+            do throws(ToolError) { if readFailure == nil { return Bytes(try file.nextChunk()) } } catch { readFailure = error }
             return Bytes()
         }
         let reader = RecordReader(json, each)
         do {
             while reader.json.peek() != nil { try reader.document() }
         } catch {
-            guard let malformed = reader.located(error) else { throw error as? Failure ?? Failure("\(error)") }
+            guard let malformed = reader.located(error) else { throw error as? ToolError ?? ToolError("\(error)") }
             let location = ImportRecord.location(line: malformed.line, number: reader.count + 1)
-            throw readFailure ?? Failure("\(file.name), \(location): \(malformed.problem.abridged)", code: .damaged)
+            throw readFailure ?? ToolError("\(file.name), \(location): \(malformed.problem.abridged)", code: .damaged)
         }
         if let readFailure { throw readFailure }
         return reader.losses

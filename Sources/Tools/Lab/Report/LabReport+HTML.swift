@@ -88,7 +88,7 @@ struct LabPage {
                     "Timeline of experiment \(experiment.number): the list below says the same in words"))
             add("</div><figcaption><ol class=\"moments\">")
             for moment in experiment.timeline.moments {
-                add("<li><time>\(Durations.fixed(max(0, moment.time), places: 2)) s</time> \(Self.escaped(moment.text))</li>")
+                add("<li><time>\(Rounded.fixed(max(0, moment.time), places: 2)) s</time> \(Self.escaped(moment.text))</li>")
             }
             add("</ol></figcaption></figure>")
         }

@@ -112,7 +112,7 @@ struct LabDrawing {
         while time <= span {
             let place = x(time)
             parts.append("<path class=\"tick\" d=\"M\(Self.number(place)) \(Self.number(Self.top)) V\(Self.number(writersEnd + 4))\"/>")
-            let words = step < 1 ? Durations.fixed(time, places: 1) : Durations.fixed(time, places: 0)
+            let words = step < 1 ? Rounded.fixed(time, places: 1) : Rounded.fixed(time, places: 0)
             parts.append(Self.text(place, writersEnd + 16, words + " s", "small"))
             time += step
         }
@@ -120,7 +120,7 @@ struct LabDrawing {
     }
 
     private static func words(_ span: LabTimeline.Span, _ name: String) -> String {
-        let time = "from \(Durations.fixed(max(0, span.from), places: 2)) s to \(Durations.fixed(max(0, span.to), places: 2)) s"
+        let time = "from \(Rounded.fixed(max(0, span.from), places: 2)) s to \(Rounded.fixed(max(0, span.to), places: 2)) s"
         return switch span.state {
         case .leader: "\(name) led in term \(span.term), \(time)"
         case .follower: "\(name) followed in term \(span.term), \(time)"

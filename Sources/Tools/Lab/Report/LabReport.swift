@@ -134,11 +134,11 @@ extension LabTimeline.Writer {
 enum LabWords {
     /// `250 ms`, `1.3 s`.
     static func span(_ seconds: Double) -> String {
-        seconds < 1 ? "\(Int((max(0, seconds) * 1000).rounded())) ms" : Durations.fixed(seconds, places: 1) + " s"
+        seconds < 1 ? "\(Int((max(0, seconds) * 1000).rounded())) ms" : Rounded.fixed(seconds, places: 1) + " s"
     }
 
     /// `at 2.04 s`.
-    static func at(_ seconds: Double) -> String { "at \(Durations.fixed(max(0, seconds), places: 2)) s" }
+    static func at(_ seconds: Double) -> String { "at \(Rounded.fixed(max(0, seconds), places: 2)) s" }
 
     static func count(_ number: Int, _ one: String, _ many: String? = nil) -> String {
         "\(number) \(number == 1 ? one : many ?? one + "s")"

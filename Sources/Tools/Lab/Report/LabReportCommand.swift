@@ -29,7 +29,7 @@ extension LabReportArguments: Tool {
 
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         let isJSON = before.output == .json
-        do throws(Failure) {
+        do throws(ToolError) {
             // First, so that nobody waits for a report that cannot be kept.
             try Self.prepare(out)
             let report = try run(LabRig(server: Program.siblingProgram("swiftwaterd")))
@@ -44,7 +44,7 @@ extension LabReportArguments: Tool {
     }
 
     /// Runs the experiments; whatever happens, no process and no directory of theirs is left.
-    private func run(_ rig: LabRig) throws(Failure) -> LabReport {
+    private func run(_ rig: LabRig) throws(ToolError) -> LabReport {
         let interrupts = Interrupts([SIGINT, SIGTERM, SIGHUP]) { signal in
             rig.end()
             writeErrors("\nswiftwater lab report: interrupted; its members were stopped and their data removed\n")
@@ -54,23 +54,23 @@ extension LabReportArguments: Tool {
             rig.end()
             interrupts.end()
         }
-        let result = blocking(within: Self.reportPatience) { () async -> Result<LabReport, Failure> in
+        let result = blocking(within: Self.reportPatience) { () async -> Result<LabReport, ToolError> in
             let reporter = LabReporter(rig, progress: StatusLine.show)
-            let result: Result<LabReport, Failure>
-            do throws(Failure) { result = .success(try await reporter.run()) } catch { result = .failure(error) }
+            let result: Result<LabReport, ToolError>
+            do throws(ToolError) { result = .success(try await reporter.run()) } catch { result = .failure(error) }
             await reporter.close()
             return result
         }
-        guard let result else { throw Failure("not done within \(Self.reportPatience.text): is the machine very busy?") }
+        guard let result else { throw ToolError("not done within \(Self.reportPatience.text): is the machine very busy?") }
         return try result.get()
     }
 
-    private static func prepare(_ directory: String) throws(Failure) {
-        do throws(Failure) {
+    private static func prepare(_ directory: String) throws(ToolError) {
+        do throws(ToolError) {
             try makeDirectory(directory)
-            guard access(directory, W_OK) == 0 else { throw Failure(cannot: "write in", directory) }
+            guard access(directory, W_OK) == 0 else { throw ToolError(cannot: "write in", directory) }
         } catch {
-            throw Failure("\(error)", hint: "name another directory with --out")
+            throw ToolError("\(error)", hint: "name another directory with --out")
         }
     }
 }

@@ -9,7 +9,7 @@ import Wire
 // Experiments 1, 2 and 3: who leads, and what happens when members stop.
 extension LabReporter {
     /// 1: who leads, and can there be two; what changes in the status after PUT, APPEND, GET.
-    func whoLeads() async throws(Failure) -> LabExperiment {
+    func whoLeads() async throws(ToolError) -> LabExperiment {
         let leader = try await settled()
         let began = Loop.now
         await sleep(Self.calm)
@@ -90,7 +90,7 @@ extension LabReporter {
     }
 
     /// 2: stop the leader; write; start it again; is the write there; what caused the election.
-    func stopTheLeader() async throws(Failure) -> LabExperiment {
+    func stopTheLeader() async throws(ToolError) -> LabExperiment {
         let old = try await settled()
         let began = Loop.now
         let writer = LabWriter("a client", prefix: "e2/", through: rig.endpoints)
@@ -140,7 +140,7 @@ extension LabReporter {
             return "\(when), no write of \(writer.name) was acknowledged any more."
         }
         return
-            "\(when), \(writer.name) had no acknowledgement for \(LabWords.span(end - gap.begin)): from \(Durations.fixed(gap.begin, places: 2)) s to \(Durations.fixed(end, places: 2)) s. Before and after, writes went on."
+            "\(when), \(writer.name) had no acknowledgement for \(LabWords.span(end - gap.begin)): from \(Rounded.fixed(gap.begin, places: 2)) s to \(Rounded.fixed(end, places: 2)) s. Before and after, writes went on."
     }
 
     /// What the members' logs say of why this one was elected.
@@ -167,7 +167,7 @@ extension LabReporter {
     }
 
     /// 3: stop a follower, then the leader too; what still works; restart all.
-    func stopSeveral() async throws(Failure) -> LabExperiment {
+    func stopSeveral() async throws(ToolError) -> LabExperiment {
         let first = try await settled()
         let began = Loop.now
         let writer = LabWriter("a client", prefix: "e3/", through: rig.endpoints)

@@ -10,7 +10,7 @@ import Wire
 
 extension LabReporter {
     /// 5: an uncommitted entry on a leader that stops; a new leader; the old one comes back.
-    func loseAnEntry() async throws(Failure) -> LabExperiment {
+    func loseAnEntry() async throws(ToolError) -> LabExperiment {
         let old = try await settled()
         let began = Loop.now
         let rest = rig.names.filter { $0 != old.name }
@@ -110,17 +110,17 @@ extension LabReporter {
     }
 
     /// The same, when it knows it committed.
-    private func committed(at index: Index, of name: String) async throws(Failure) -> Record {
+    private func committed(at index: Index, of name: String) async throws(ToolError) -> Record {
         try await until("\(name) has committed index \(index)") {
             await self.record(at: index, of: name).flatMap { $0.isCommitted ? $0 : nil }
         }
     }
 
-    private func has(_ key: String) async throws(Failure) -> Bool {
+    private func has(_ key: String) async throws(ToolError) -> Bool {
         do throws(ClientError) {
             return try await all.get(Bytes(utf8: key)).value != nil
         } catch {
-            throw Failure("\(key) cannot be read: \(error)")
+            throw ToolError("\(key) cannot be read: \(error)")
         }
     }
 }

@@ -10,7 +10,7 @@ import Wire
 // Experiments 4 and 5: partitions, and an entry that no majority had.
 extension LabReporter {
     /// 4: partition 3|2 with the leader on the majority's side, or on the minority's; compare both; reconnect.
-    func partition(leaderWithMajority: Bool) async throws(Failure) -> LabExperiment {
+    func partition(leaderWithMajority: Bool) async throws(ToolError) -> LabExperiment {
         let old = try await settled()
         let began = Loop.now
         let others = rig.names.filter { $0 != old.name }
@@ -69,7 +69,7 @@ extension LabReporter {
         return experiment
     }
 
-    private func cut(_ majority: [String], _ minority: [String]) async throws(Failure) {
+    private func cut(_ majority: [String], _ minority: [String]) async throws(ToolError) {
         for (name, peers) in majority.map({ ($0, minority) }) + minority.map({ ($0, majority) }) {
             let links = peers.map { Wire.Link(peer: $0, dropsTo: true, dropsFrom: true) }
             try await order("cut \(name)'s links") { () async throws(ClientError) in
@@ -81,7 +81,7 @@ extension LabReporter {
     /// What one member of each side could do.
     private func sides(
         _ majority: [String], _ minority: [String], _ number: String
-    ) async throws(Failure) -> (table: LabTable, minorityWorked: Bool) {
+    ) async throws(ToolError) -> (table: LabTable, minorityWorked: Bool) {
         var table = LabTable(title: "What each side could do", headings: ["asked", "write", "linearizable read", "LOCAL read"])
         var minorityWorked = false
         for name in majority + minority {

@@ -35,23 +35,29 @@ struct LabReporter: Sendable {
     }
 
     /// Starts the cluster, and runs everything.
-    func run() async throws(Failure) -> LabReport {
+    func run() async throws(ToolError) -> LabReport {
         let began = Loop.now
         progress("starting \(rig.names.count) members …")
         for name in rig.names { try rig.start(name) }
         recorder.start()
         let first = try await settled()
         var report = LabReport(version: first.version, members: rig.names)
-        let experiments: [(String, () async throws(Failure) -> LabExperiment)] = [
+        let experiments: [(String, () async throws(ToolError) -> LabExperiment)] = [
             ("1 of 6: who leads, and what changes", whoLeads), ("2 of 6: the leader stops", stopTheLeader),
             ("3 of 6: one member after the other", stopSeveral),
-            ("4 of 6: a partition, the leader with the majority", { () throws(Failure) in try await partition(leaderWithMajority: true) }),
-            ("5 of 6: a partition, the leader with the minority", { () throws(Failure) in try await partition(leaderWithMajority: false) }),
+            (
+                "4 of 6: a partition, the leader with the majority",
+                { () throws(ToolError) in try await partition(leaderWithMajority: true) }
+            ),
+            (
+                "5 of 6: a partition, the leader with the minority",
+                { () throws(ToolError) in try await partition(leaderWithMajority: false) }
+            ),
             ("6 of 6: an entry that was not committed", loseAnEntry),
         ]
         for (name, experiment) in experiments {
             progress("\(name) …")
-            do throws(Failure) {
+            do throws(ToolError) {
                 report.experiments.append(try await experiment())
             } catch {
                 // A machine that stood still for a second can make a follower of a leader that was about to be cut off.
@@ -93,7 +99,7 @@ struct LabReporter: Sendable {
     /// Waits until all members follow one leader and, unless somebody still writes, hold the same, applied; gives the leader's
     /// status.
     @discardableResult
-    func settled(whileWriting: Bool = false) async throws(Failure) -> Wire.Status {
+    func settled(whileWriting: Bool = false) async throws(ToolError) -> Wire.Status {
         try await until(whileWriting ? "all members follow one leader" : "\(LabWords.list(rig.names)) agree") {
             let found = await self.statuses()
             guard found.count == rig.names.count, let head = found.values.first(where: { $0.role == .leader }) else { return nil }
@@ -106,7 +112,7 @@ struct LabReporter: Sendable {
     }
 
     /// Waits until one of these members leads in a term after `term`.
-    func elected(among names: [String], after term: Term) async throws(Failure) -> Wire.Status {
+    func elected(among names: [String], after term: Term) async throws(ToolError) -> Wire.Status {
         try await until("\(LabWords.list(names)) elect a leader") {
             await self.statuses(names).values.first { $0.role == .leader && $0.term > term }
         }
@@ -114,27 +120,27 @@ struct LabReporter: Sendable {
 
     /// Looks every 20 ms until there is something, for as long as patience lasts.
     @discardableResult
-    func until<Found>(_ what: String, _ look: () async -> Found?) async throws(Failure) -> Found {
+    func until<Found>(_ what: String, _ look: () async -> Found?) async throws(ToolError) -> Found {
         let deadline = Loop.now + Self.patience
         while true {
             if let found = await look() { return found }
             guard Loop.now < deadline else {
-                throw Failure("not within \(Self.patience.text): \(what)" + (rig.casualty().map { "; \($0)" } ?? ""))
+                throw ToolError("not within \(Self.patience.text): \(what)" + (rig.casualty().map { "; \($0)" } ?? ""))
             }
-            guard !Task.isCancelled else { throw Failure("the report was interrupted") }
+            guard !Task.isCancelled else { throw ToolError("the report was interrupted") }
             await sleep(.milliseconds(20))
         }
     }
 
     /// Orders to members, which may be given twice: repeated as long as they do not answer.
-    func order(_ what: String, _ body: () async throws(ClientError) -> Void) async throws(Failure) {
+    func order(_ what: String, _ body: () async throws(ClientError) -> Void) async throws(ToolError) {
         let deadline = Loop.now + Self.patience
         while true {
             do throws(ClientError) {
                 return try await body()
             } catch {
                 guard case .noAnswer = error.kind, Loop.now < deadline, !Task.isCancelled else {
-                    throw Failure("\(what): \(error.brief)")
+                    throw ToolError("\(what): \(error.brief)")
                 }
                 await sleep(.milliseconds(20))
             }
@@ -142,26 +148,26 @@ struct LabReporter: Sendable {
     }
 
     /// Writes a key that is nobody else's, at any of these members, until it is acknowledged: to write it twice changes nothing.
-    func keep(_ key: String, at names: [String]) async throws(Failure) -> LabWriter.Entry {
+    func keep(_ key: String, at names: [String]) async throws(ToolError) -> LabWriter.Entry {
         let deadline = Loop.now + Self.patience
         var place = 0
         while true {
             let entry = await LabProbe.write(key, all, at: rig.endpoint(of: names[place % names.count]))
             guard entry.outcome != .acknowledged else { return entry }
-            guard Loop.now < deadline, !Task.isCancelled else { throw Failure("\(key) is not acknowledged: \(entry.reason)") }
+            guard Loop.now < deadline, !Task.isCancelled else { throw ToolError("\(key) is not acknowledged: \(entry.reason)") }
             place += 1
             await sleep(.milliseconds(20))
         }
     }
 
     /// Everybody runs, and every link is whole.
-    private func mend() async throws(Failure) {
+    private func mend() async throws(ToolError) {
         for name in rig.names where !rig.isRunning(name) { try rig.start(name) }
         try await heal()
         try await settled()
     }
 
-    func heal() async throws(Failure) {
+    func heal() async throws(ToolError) {
         for name in rig.names {
             try await order("heal \(name)'s links") { () async throws(ClientError) in try await all.heal(at: rig.endpoint(of: name)) }
         }
@@ -170,13 +176,13 @@ struct LabReporter: Sendable {
     // MARK: Claims
 
     /// Reads everything that was written, and compares it with what was promised.
-    func account(of writers: [LabWriter]) async throws(Failure) -> [LabClaim] {
+    func account(of writers: [LabWriter]) async throws(ToolError) -> [LabClaim] {
         var present: Set<Bytes> = []
         for writer in writers {
             do throws(ClientError) {
                 present.formUnion(try await all.keys(prefix: Bytes(utf8: writer.prefix)))
             } catch {
-                throw Failure("what was written cannot be read: \(error)")
+                throw ToolError("what was written cannot be read: \(error)")
             }
         }
         return Self.claims(of: writers.flatMap(\.written), present: present)
@@ -203,7 +209,7 @@ struct LabReporter: Sendable {
     }
 
     /// Over the whole run: one leader a term, and the same store everywhere.
-    private func claims() async throws(Failure) -> [LabClaim] {
+    private func claims() async throws(ToolError) -> [LabClaim] {
         try await settled()
         var leaders: [UInt64: Set<String>] = [:]
         for word in recorder.words(since: .zero) where word.kind == .leads { leaders[word.term, default: []].insert(word.member) }
@@ -214,7 +220,7 @@ struct LabReporter: Sendable {
             do throws(ClientError) {
                 stores[name] = Set(try await alone[name]!.keys(consistency: .local))
             } catch {
-                throw Failure("\(name)'s store cannot be read: \(error)")
+                throw ToolError("\(name)'s store cannot be read: \(error)")
             }
         }
         let first = stores[rig.names[0]] ?? []

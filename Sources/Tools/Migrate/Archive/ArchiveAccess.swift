@@ -21,17 +21,18 @@ struct ArchiveAccess: ParsableArguments {
     }
 
     /// Replays the archive up to `target`, with a progress bar.
-    func restore(_ url: String, to target: RestoreTarget, in program: Program, into keyspace: inout Keyspace) throws(Failure) -> Restoration
+    func restore(_ url: String, to target: RestoreTarget, in program: Program, into keyspace: inout Keyspace) throws(ToolError)
+        -> Restoration
     {
         let found = try replay(url, to: target, TimelineChoice(named: timeline), in: program, into: &keyspace)
-        if let silence = found.silence { throw Failure("\(url): \(silence)", hint: "to restore all that was archived, omit --at") }
+        if let silence = found.silence { throw ToolError("\(url): \(silence)", hint: "to restore all that was archived, omit --at") }
         return found
     }
 
     /// The same for a caller that handles `Restoration.silence` itself.
     func replay(
         _ url: String, to target: RestoreTarget, _ choice: TimelineChoice, in program: Program, into keyspace: inout Keyspace
-    ) throws(Failure) -> Restoration {
+    ) throws(ToolError) -> Restoration {
         let bar = ProgressBar()
         defer { bar.clear() }
         do {
@@ -40,14 +41,14 @@ struct ArchiveAccess: ParsableArguments {
                 bar.show(UInt64(done), of: UInt64(total), "replayed \(ProgressBar.size(UInt64(done))) of the archive")
             }
         } catch {
-            throw Failure(error, at: url)
+            throw ToolError(error, at: url)
         }
     }
 }
 
-extension Failure {
+extension ToolError {
     init(_ error: ArchiveError, at url: String) {
-        let code: ExitCode =
+        let code: ExitStatus =
             switch error.kind {
             case .usage: .usage
             case .damaged: .damaged

@@ -44,7 +44,7 @@ extension ArchiveArguments: Tool {
             findings = try examine(archive)
             obstacles = action == .verify ? try archive.obstaclesToRestoring().map(\.description) : []
         } catch {
-            return Failure(error, at: url).printed
+            return ToolError(error, at: url).printed
         }
         let sections = findings.map(lines) + obstacles.map { ["an automatic restore would be blocked: \($0)"] }
         let report = JSONText.of([
@@ -63,14 +63,14 @@ extension ArchiveArguments: Tool {
     }
 
     /// Why a restore with the same options would be refused, although the objects that were read are intact.
-    private func staleness(of findings: [Finding]) -> Failure? {
+    private func staleness(of findings: [Finding]) -> ToolError? {
         let verified = findings.filter(\.isVerified).map(\.catalog)
         if let newer = findings.first(where: { !$0.isVerified && verified.allSatisfy($0.catalog.outlasts) }) {
-            return Failure(
+            return ToolError(
                 "the archive goes on in timeline \(newer.catalog.timeline), which is not under this key",
                 hint: "pass the --archive-key-file that the members use, or name an older timeline with --timeline")
         }
-        return verified.allSatisfy(\.spans.isEmpty) ? Failure("\(url): the archive has no base yet") : nil
+        return verified.allSatisfy(\.spans.isEmpty) ? ToolError("\(url): the archive has no base yet") : nil
     }
 
     private func examine(_ archive: Archive) throws(ArchiveError) -> [Finding] {

@@ -73,11 +73,11 @@ extension RevertArguments: Tool {
         guard !isJSON || yes || dryRun else { throw UsageError("--output json requires --yes or --dry-run") }
         let client = try program.client(connection)
         defer { blocking { await client.close() } }
-        do throws(Failure) {
+        do throws(ToolError) {
             let source = try RevertSource(scope, client)
             let past =
                 if let from { try source.read(archive: from, at: target, access, in: program) } else { try source.readHistory(at: target) }
-            let planner = { () throws(Failure) in
+            let planner = { () throws(ToolError) in
                 try RevertPlan.make(
                     to: past, detaches: withoutLeases, includesLeased: includeLeased, checksCluster: !skipClusterChecks, source)
             }
@@ -92,7 +92,7 @@ extension RevertArguments: Tool {
             if dryRun || plan.changes.isEmpty { return report.preview(isComplete: dryRun).failing(with: report.shortfall) }
             if !isJSON { _ = writeAll(report.preview(isComplete: false).output) }
             guard yes || LossGuard.isConfirmed("Revert \(countedKeys(plan.changes.count))?") else {
-                throw Failure("nothing was changed", hint: isatty(STDIN_FILENO) == 1 ? nil : "to revert without being asked, pass --yes")
+                throw ToolError("nothing was changed", hint: isatty(STDIN_FILENO) == 1 ? nil : "to revert without being asked, pass --yes")
             }
             let writer = RevertWriter(client, detaches: withoutLeases, rules)
             var outcome = writer.write(plan.writes(rules))

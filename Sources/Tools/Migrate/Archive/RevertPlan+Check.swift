@@ -9,7 +9,7 @@ import Wire
 extension RevertPlan {
     private static let keysPerProbe = 100
 
-    mutating func refusal(_ source: RevertSource) throws(Failure) -> Failure? {
+    mutating func refusal(_ source: RevertSource) throws(ToolError) -> ToolError? {
         guard !changes.isEmpty else { return nil }
         let (writes, status, client) = (writes(source.scope.kubernetes), source.status, source.client)
         let measured = try client.waiting { () async throws(ClientError) in
@@ -26,20 +26,20 @@ extension RevertPlan {
                 : [(change.pastSize - change.presentSize, change.growth)]
             for (size, bytes) in steps {
                 guard !space.isFull || bytes <= 0 else {
-                    return Failure(
+                    return ToolError(
                         "the keys do not fit in the store's quota of \(ProgressBar.size(status.quotaBytes))",
                         hint: "delete keys, or raise --memory or --quota on every member")
                 }
                 space.usedBytes += bytes
                 if let excess = quotas.apply([(change.key, size)]) {
-                    return Failure("cannot write \(Quoting.word(change.key)): \(excess.failure.message)")
+                    return ToolError("cannot write \(Quoting.word(change.key)): \(excess.failure.message)")
                 }
             }
         }
         return blocking { [self] in await probe(client) }
     }
 
-    private func probe(_ client: Client) async -> Failure? {
+    private func probe(_ client: Client) async -> ToolError? {
         guard let largest = changes.max(by: { $0.value?.size ?? 0 < $1.value?.size ?? 0 }) else { return nil }
         if let refusal = await Self.probe([largest], withValues: true, client) { return refusal }
         for first in stride(from: 0, to: changes.count, by: Self.keysPerProbe) {
@@ -55,7 +55,7 @@ extension RevertPlan {
     }
 
     /// The cluster checks permissions and limits on both branches of a transaction, so a condition that never holds tests a write.
-    private static func probe(_ changes: ArraySlice<Change>, withValues: Bool, _ client: Client) async -> Failure? {
+    private static func probe(_ changes: ArraySlice<Change>, withValues: Bool, _ client: Client) async -> ToolError? {
         guard let key = changes.first?.key else { return nil }
         let operations = changes.map { $0.operation(value: withValues ? $0.value : $0.value.map { _ in .data(Bytes()) }, lease: $0.lease) }
         do throws(ClientError) {
@@ -64,7 +64,7 @@ extension RevertPlan {
             }
             return nil
         } catch {
-            return Failure(error, writing: key)
+            return ToolError(error, writing: key)
         }
     }
 }

@@ -119,7 +119,7 @@ struct RevertPlan: Sendable {
     }
 
     /// Makes the plan against the current keys, and applies Kubernetes' rules.
-    static func make(to past: PastKeys, detaches: Bool, includesLeased: Bool, checksCluster: Bool, _ source: RevertSource) throws(Failure)
+    static func make(to past: PastKeys, detaches: Bool, includesLeased: Bool, checksCluster: Bool, _ source: RevertSource) throws(ToolError)
         -> RevertPlan
     {
         let (rules, client) = (source.scope.kubernetes, source.client)

@@ -24,7 +24,7 @@ struct RevertReport {
     private var warnings: [String] { scope.kubernetes.warnings(plan) + plan.warnings }
 
     /// Why the revert is incomplete even if every write succeeds.
-    var shortfall: Failure? {
+    var shortfall: ToolError? {
         var (messages, hints) = KubernetesRevert.Reason.allCases.reduce(into: ([String](), [String]())) { found, reason in
             guard let (what, hint) = reason.failure, case let count = keys(left: reason).count, count > 0 else { return }
             found.0.append("\(countedKeys(count)) \(what)")
@@ -36,7 +36,7 @@ struct RevertReport {
         }
         let obstacles = plan.leftAlone.compactMap { left in left.obstacle.map { "\(Quoting.word(left.key)): \($0)" } }.prefix(
             Self.shownKeys)
-        return messages.isEmpty ? nil : Failure(messages.joined(separator: "; "), hint: (obstacles + hints).joined(separator: "\n"))
+        return messages.isEmpty ? nil : ToolError(messages.joined(separator: "; "), hint: (obstacles + hints).joined(separator: "\n"))
     }
 
     /// `isComplete`: lists every key.
@@ -66,9 +66,10 @@ struct RevertReport {
             + list(outcome.orphans, "!", "whose lease ended after the preview, left alone", true)
             + ["reverted \(countedKeys(outcome.written))"]
         let printed = isJSON ? Printed(line: json(outcome).text) : Printed(lines: lines)
-        var failure = outcome.failure.map { Failure($0.message, hint: "to finish, run: \(rerun)", code: $0.code) }
+        var failure = outcome.failure.map { ToolError($0.message, hint: "to finish, run: \(rerun)", code: $0.code) }
         if failure == nil, !outcome.conflicts.isEmpty {
-            failure = Failure("\(countedKeys(outcome.conflicts.count)) changed after the preview", hint: "for a new preview, run: \(rerun)")
+            failure = ToolError(
+                "\(countedKeys(outcome.conflicts.count)) changed after the preview", hint: "for a new preview, run: \(rerun)")
         }
         return printed.failing(with: failure ?? shortfall)
     }
@@ -100,7 +101,7 @@ struct RevertReport {
 }
 
 extension Printed {
-    func failing(with failure: Failure?) -> Printed {
+    func failing(with failure: ToolError?) -> Printed {
         failure.map { Printed(output: output, errors: $0.printed.errors, code: $0.code) } ?? self
     }
 }

@@ -31,7 +31,7 @@ struct RevertScope: Sendable, CustomStringConvertible {
     }
 
     /// Disjoint, and in key order. `then` and `now` find the first key of a range.
-    func ranges(then: (KeyRange) throws(Failure) -> Bytes?, now: (KeyRange) throws(Failure) -> Bytes?) throws(Failure) -> [KeyRange] {
+    func ranges(then: (KeyRange) throws(ToolError) -> Bytes?, now: (KeyRange) throws(ToolError) -> Bytes?) throws(ToolError) -> [KeyRange] {
         guard let name = kubernetes.namespace, let key = kubernetes.namespaceKey else { return named }
         let resources = try kubernetes.layout.resources(first: then) + kubernetes.layout.resources(first: now)
         let prefixes = resources.map { kubernetes.layout.key("\($0)\(name)/") }

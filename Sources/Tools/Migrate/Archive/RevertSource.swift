@@ -32,7 +32,7 @@ struct RevertSource {
 
     private var timeline: Timeline? { status.archive.flatMap { Timeline(name: $0.timeline) } }
 
-    init(_ scope: RevertScope, _ client: Client) throws(Failure) {
+    init(_ scope: RevertScope, _ client: Client) throws(ToolError) {
         (self.scope, self.client) = (scope, client)
         status = try client.waiting { () async throws(ClientError) in
             let first = try await client.status()
@@ -42,13 +42,13 @@ struct RevertSource {
         }
     }
 
-    func readHistory(at target: RestoreTarget) throws(Failure) -> PastKeys {
+    func readHistory(at target: RestoreTarget) throws(ToolError) -> PastKeys {
         let hint = "read it from an archive with --from \(status.archive.map { Quoting.shellWord($0.url) } ?? "URL")"
         var past = PastKeys(entries: [], revision: 0, cluster: status.clusterID, timeline: timeline)
         if case .revision(let given) = target { past.revision = given }
         if case .time(let ms) = target {
             guard let found = try revision(atMs: ms) else {
-                throw Failure(
+                throw ToolError(
                     "no member remembers the revision at \(target): each has restarted since, was behind then, or has had a wrong clock",
                     hint: "give --to a revision from \(max(1, status.history.compacted)) to \(status.revision), or \(hint)")
             }
@@ -64,18 +64,18 @@ struct RevertSource {
             return past
         } catch {
             guard past.revision < status.history.compacted else { throw error }
-            throw Failure("revision \(past.revision) is compacted: the history begins at \(status.history.compacted)", hint: hint)
+            throw ToolError("revision \(past.revision) is compacted: the history begins at \(status.history.compacted)", hint: hint)
         }
     }
 
-    func read(archive url: String, at target: RestoreTarget, _ access: ArchiveAccess, in program: Program) throws(Failure) -> PastKeys {
+    func read(archive url: String, at target: RestoreTarget, _ access: ArchiveAccess, in program: Program) throws(ToolError) -> PastKeys {
         var keyspace = Keyspace()
         let choice = TimelineChoice(named: access.timeline, current: timeline, cluster: status.clusterID)
         let found = try access.replay(url, to: target, choice, in: program, into: &keyspace)
         let isOwn = isOwn(found, url: url)
         guard isOwn || access.timeline != nil else {
             let whose = found.timeline.cluster == status.clusterID ? "may be of another history than" : "is of another cluster than"
-            throw Failure(
+            throw ToolError(
                 "\(url): timeline \(found.timeline) \(whose) this cluster, \(status.clusterID)",
                 hint: "if you mean to take its keys at \(found.point), add --timeline \(found.timeline)")
         }
@@ -85,13 +85,13 @@ struct RevertSource {
         if case .time(let ms) = target, found.endMs != nil {
             // An archive that lags would undo more than was asked for.
             if isOwn, try revision(atMs: ms) ?? status.revision > found.point.revision {
-                throw Failure("\(url): the archive has not reached \(target) yet. The nearest point is \(found.point)")
+                throw ToolError("\(url): the archive has not reached \(target) yet. The nearest point is \(found.point)")
             }
-            if !isOwn, let silence = found.silence { throw Failure(silence, at: url) }
+            if !isOwn, let silence = found.silence { throw ToolError(silence, at: url) }
             if !isOwn { past.warnings = found.warnings }
         }
         let store = keyspace.frozen()
-        func first(of keys: KeyRange) throws(Failure) -> Bytes? {
+        func first(of keys: KeyRange) throws(ToolError) -> Bytes? {
             var scan = KeyScan(keys)
             return store.keys(&scan, maxKeys: 1, maxBytes: .max).first
         }
@@ -103,8 +103,8 @@ struct RevertSource {
         return past
     }
 
-    func firstKey(at revision: UInt64) -> (KeyRange) throws(Failure) -> Bytes? {
-        { keys throws(Failure) in
+    func firstKey(at revision: UInt64) -> (KeyRange) throws(ToolError) -> Bytes? {
+        { keys throws(ToolError) in
             try client.waiting { () async throws(ClientError) in
                 try await client.withinRate { () async throws(ClientError) in
                     try await client.entries(of: keys, limit: 1, withValues: false, at: revision).entries.first?.key
@@ -134,10 +134,10 @@ struct RevertSource {
         return (record.term, record.timeMs) == (point.term, point.logMs)
     }
 
-    private func revision(atMs ms: UInt64) throws(Failure) -> UInt64? {
+    private func revision(atMs ms: UInt64) throws(ToolError) -> UInt64? {
         let named = try client.waiting { () async throws(ClientError) in try await client.revisions(atMs: ms) }
         guard let named, named.count > 1 else { return named?.upperBound }
-        throw Failure(
+        throw ToolError(
             "the members' wall clocks disagree about \(WallTime.text(ms)): they name revisions \(named.lowerBound) to \(named.upperBound)",
             hint: "give --to a revision; `swiftwater status` shows whose clock differs")
     }

@@ -13,7 +13,7 @@ struct RevertWriter: Sendable {
         var conflicts: [Bytes] = []
         /// Keys whose lease ended after the preview.
         var orphans: [Bytes] = []
-        var failure: Failure?
+        var failure: ToolError?
     }
 
     private enum Fate: Sendable { case written, conflict, orphan, failed(ClientError) }
@@ -46,7 +46,7 @@ struct RevertWriter: Sendable {
         var (outcome, rest, wave) = (Outcome(), changes[...], 0)
         while !rest.isEmpty, outcome.failure == nil {
             guard !interruption.isRequested else {
-                outcome.failure = Failure("interrupted", code: .noAnswer)
+                outcome.failure = ToolError("interrupted", code: .noAnswer)
                 break
             }
             if rest[rest.startIndex].wave > wave {
@@ -71,7 +71,7 @@ struct RevertWriter: Sendable {
                 case .written: outcome.written += 1
                 case .conflict: outcome.conflicts.append(change.key)
                 case .orphan: outcome.orphans.append(change.key)
-                case .failed(let error): outcome.failure = outcome.failure ?? Failure(error, writing: change.key)
+                case .failed(let error): outcome.failure = outcome.failure ?? ToolError(error, writing: change.key)
                 }
             }
             bar.show(UInt64(changes.count - rest.count), of: UInt64(changes.count), "reverted \(countedKeys(outcome.written))")
@@ -80,7 +80,7 @@ struct RevertWriter: Sendable {
     }
 
     /// Controllers finish the pass of a deletion that they have begun, so this restores what they delete meanwhile.
-    func outlastDeletion(_ outcome: inout Outcome, planning plan: () throws(Failure) -> RevertPlan) {
+    func outlastDeletion(_ outcome: inout Outcome, planning plan: () throws(ToolError) -> RevertPlan) {
         for _ in 0..<Self.mostReplacements where outcome.failure == nil {
             blocking { await sleep(Self.deletionPass) }
             let lost: [RevertPlan.Change]
@@ -98,7 +98,7 @@ struct RevertWriter: Sendable {
             outcome.orphans += more.orphans
             (outcome.conflicts, outcome.failure) = (outcome.conflicts.filter { !keys.contains($0) } + more.conflicts, more.failure)
         }
-        outcome.failure = outcome.failure ?? Failure("something keeps deleting the restored objects")
+        outcome.failure = outcome.failure ?? ToolError("something keeps deleting the restored objects")
     }
 
     private func make(_ planned: RevertPlan.Change, _ interruption: BatchWriter.Interruption) async -> Fate {
@@ -145,12 +145,12 @@ struct RevertWriter: Sendable {
     }
 }
 
-extension Failure {
+extension ToolError {
     init(_ cause: ClientError, writing key: Bytes) {
         var error = cause
         // Other keys may have been written, so the message must not claim that nothing changed.
         error.isWrite = false
-        let code: ExitCode = if case .rejected = error.kind { .clusterError } else { .noAnswer }
+        let code: ExitStatus = if case .rejected = error.kind { .clusterError } else { .noAnswer }
         self.init("cannot write \(Quoting.word(key)): \(error)", code: code)
     }
 }

@@ -12,17 +12,17 @@ final class EtcdDownload: Sendable {
     private let descriptor: Int32
     private let path: String
     private let bar = ProgressBar()
-    private let state = Mutex((bytes: UInt64(0), failure: Failure?.none))
+    private let state = Mutex((bytes: UInt64(0), failure: ToolError?.none))
 
     /// The file is made in `directory`, or in its nearest ancestor that exists.
-    init(near directory: String) throws(Failure) {
+    init(near directory: String) throws(ToolError) {
         var directory = directory
         while !DiskPath(directory + "/").isFolder, directory != "." {
             directory = directory.lastIndex(of: "/").map { String(directory[..<$0]) } ?? "."
         }
         path = "temporary file in \(directory)"
         descriptor = DraftFile.openUnnamed(in: directory)
-        guard descriptor >= 0 else { throw Failure("open", on: path) }
+        guard descriptor >= 0 else { throw ToolError("open", on: path) }
     }
 
     deinit { close(descriptor) }
@@ -30,32 +30,32 @@ final class EtcdDownload: Sendable {
     func fetch(from etcd: Client) async {
         defer { bar.clear() }
         do throws(ClientError) { try await etcd.eachEtcdSnapshotPiece { self.take($0) } } catch {
-            let failure = Failure(error, at: "etcd")
+            let failure = ToolError(error, at: "etcd")
             state.withLock { $0.failure = $0.failure ?? failure }
         }
     }
 
     /// The result of `fetch`.
-    func file(named name: String = "etcd's snapshot") throws(Failure) -> BoltFile {
+    func file(named name: String = "etcd's snapshot") throws(ToolError) -> BoltFile {
         if let failure = state.withLock({ $0.failure }) { throw failure }
-        do { return try BoltFile(fcntl(descriptor, F_DUPFD_CLOEXEC, 0), name: name) } catch { throw Failure(error) }
+        do { return try BoltFile(fcntl(descriptor, F_DUPFD_CLOEXEC, 0), name: name) } catch { throw ToolError(error) }
     }
 
     /// For a snapshot that comes from a pipe.
-    func append(_ piece: Bytes) throws(Failure) {
-        guard write(piece.array, to: descriptor) else { throw Failure("write", on: path) }
+    func append(_ piece: Bytes) throws(ToolError) {
+        guard write(piece.array, to: descriptor) else { throw ToolError("write", on: path) }
     }
 
-    func users() throws(Failure) -> AuthTable {
+    func users() throws(ToolError) -> AuthTable {
         let file = try file()
-        do { return try file.users() } catch { throw Failure(error) }
+        do { return try file.users() } catch { throw ToolError(error) }
     }
 
     private func take(_ pieces: [(piece: Bytes, left: UInt64)]) -> Bool {
         state.withLock { state in
             for (piece, left) in pieces {
                 guard write(piece.array, to: descriptor) else {
-                    state.failure = Failure("write", on: path)
+                    state.failure = ToolError("write", on: path)
                     return false
                 }
                 state.bytes += UInt64(piece.count)

@@ -4,13 +4,13 @@ import Platform
 
 extension EtcdFile {
     /// Loads the store with a progress bar.
-    static func load(_ file: borrowing BoltFile) throws(Failure) -> EtcdFile {
+    static func load(_ file: borrowing BoltFile) throws(ToolError) -> EtcdFile {
         let bar = ProgressBar()
         defer { bar.clear() }
         do {
             return try EtcdFile(file, quota: MemoryBudget.detected().quota, nowMs: wallMilliseconds()) { bar.show($0) }
         } catch {
-            throw Failure(error)
+            throw ToolError(error)
         }
     }
 }
@@ -24,11 +24,11 @@ extension ProgressBar {
 }
 
 extension BoltFile {
-    static func at(_ path: String) throws(Failure) -> BoltFile {
-        do { return try BoltFile(path) } catch { throw Failure(error) }
+    static func at(_ path: String) throws(ToolError) -> BoltFile {
+        do { return try BoltFile(path) } catch { throw ToolError(error) }
     }
 }
 
-extension Failure {
+extension ToolError {
     init(_ error: EtcdFileError) { self.init(error.description, code: error.code == .damaged ? .damaged : .diskError) }
 }

@@ -11,7 +11,7 @@ import Wire
 // The beginning and the end of following.
 extension EtcdMirror {
     /// Finds out where the store is, and whether it is this etcd that it follows.
-    func begin() async throws(Failure) {
+    func begin() async throws(ToolError) {
         // Nothing is behind revision 0: this only asks.
         position = try await ask("the store") { () throws(ClientError) in try await store.follow(MirrorBatch(after: 0)) }
         try await compareCounts("was the store imported from a different etcd")
@@ -20,7 +20,7 @@ extension EtcdMirror {
     }
 
     /// Replaces the store's users and roles with etcd's, if its authentication is on. Only a snapshot shows the password hashes.
-    private func bringUsers() async throws(Failure) {
+    private func bringUsers() async throws(ToolError) {
         let state = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdAuthState() }
         guard state.isOn, state != authState else { return }
         try await requireAdditions(to: "import etcd's users")
@@ -28,7 +28,8 @@ extension EtcdMirror {
         await download.fetch(from: etcd)
         let users = try download.users()
         guard users.isOn, users.revision >= state.revision ?? 0 else {
-            throw Failure("etcd's snapshot does not include the latest change to its users", hint: "run the command again", code: .noAnswer)
+            throw ToolError(
+                "etcd's snapshot does not include the latest change to its users", hint: "run the command again", code: .noAnswer)
         }
         var batch = MirrorBatch(after: 0)
         batch.users = users
@@ -36,29 +37,29 @@ extension EtcdMirror {
         authState = state
     }
 
-    func requireAdditions(to purpose: String) async throws(Failure) {
+    func requireAdditions(to purpose: String) async throws(ToolError) {
         guard try await ask("the store", { () throws(ClientError) in try await store.hasMirrorAdditions() }) else {
-            throw Failure("the store needs feature level 18 to \(purpose)", hint: "run: swiftwater upgrade finalize")
+            throw ToolError("the store needs feature level 18 to \(purpose)", hint: "run: swiftwater upgrade finalize")
         }
     }
 
     /// As many keys on both sides at the store's revision.
-    private func compareCounts(_ question: String) async throws(Failure) {
+    private func compareCounts(_ question: String) async throws(ToolError) {
         let revision = position
         let theirs = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdExtent(at: revision) }
         newest = max(newest, theirs.revision)
         let own = try await ask("the store") { () throws(ClientError) in try await store.count(of: .prefix(Bytes()), at: revision) }
         guard own == theirs.count else {
-            throw Failure("at revision \(revision) etcd has \(theirs.count) keys, and the store has \(own): \(question)?")
+            throw ToolError("at revision \(revision) etcd has \(theirs.count) keys, and the store has \(own): \(question)?")
         }
     }
 
-    func extent() async throws(Failure) -> Wire.Etcd.Extent {
+    func extent() async throws(ToolError) -> Wire.Etcd.Extent {
         try await ask("etcd") { () throws(ClientError) in try await etcd.etcdExtent() }
     }
 
     /// A lease without keys stands in no change. `comparingAll`: also corrects a lease whose id was granted again with another time to live.
-    private func bringLeases(comparingAll: Bool = false) async throws(Failure) {
+    private func bringLeases(comparingAll: Bool = false) async throws(ToolError) {
         let theirs = Set(try await ask("etcd") { () throws(ClientError) in try await etcd.etcdLeaseIDs() })
         let known = try await ask("the store") { () throws(ClientError) in try await store.leases() }
         let own = Dictionary(known.map { ($0.id, $0.ttlMs) }) { first, _ in first }
@@ -74,7 +75,7 @@ extension EtcdMirror {
     }
 
     /// etcd goes on answering keep-alives while it refuses writes. Returns how many leases are held.
-    private func holdLeases() async throws(Failure) -> Int {
+    private func holdLeases() async throws(ToolError) -> Int {
         let ids = try await ask("the store") { () throws(ClientError) in try await store.leases() }.map(\.id)
         if !ids.isEmpty { try await requireAdditions(to: Self.holdingPurpose) }
         try await ask("the store") { () throws(ClientError) in try await store.hold(ids) }
@@ -86,7 +87,7 @@ extension EtcdMirror {
     private static let mostBehind: UInt64 = 500
     private static let mostRounds = 20
 
-    func switchOver() async throws(Failure) -> Printed {
+    func switchOver() async throws(ToolError) -> Printed {
         if !leases.isEmpty { try await requireAdditions(to: Self.holdingPurpose) }
         let members = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdMembers() }
         // Always once, so that a full store or a large revision shows while etcd is still open.
@@ -95,14 +96,14 @@ extension EtcdMirror {
             guard round == 0 || newest > position + Self.mostBehind else { break }
             try await follow(to: newest)
         }
-        guard !Task.isCancelled else { throw Failure("interrupted: etcd still accepts writes", code: .noAnswer) }
+        guard !Task.isCancelled else { throw ToolError("interrupted: etcd still accepts writes", code: .noAnswer) }
         let began = Loop.now
         let held: Int
-        do throws(Failure) {
+        do throws(ToolError) {
             let last = try await ask("etcd") { () throws(ClientError) in try await etcd.fenceEtcd() }
             try await follow(to: last)
             if isOver { return printed("the store already accepts writes") }
-            guard position == last else { throw Failure("interrupted at revision \(position) of \(last)", code: .noAnswer) }
+            guard position == last else { throw ToolError("interrupted at revision \(position) of \(last)", code: .noAnswer) }
             try await bringLeases(comparingAll: true)
             try await compareCounts("has etcd lost a change")
             try await bringUsers()
@@ -128,7 +129,7 @@ extension EtcdMirror {
         var process: Int32 = 0
         if held > 0 {
             lines.append("leases held: \(held). They do not expire here while their holders can still renew them in etcd")
-            do throws(Failure) {
+            do throws(ToolError) {
                 process = try startRelease(members)
                 lines.append("background process \(process) releases each one when it expires in etcd or etcd has stopped, and then exits")
             } catch {
@@ -141,13 +142,13 @@ extension EtcdMirror {
             [("milliseconds", milliseconds), ("held_leases", held), ("release_process", Int(process)), ("next", next)])
     }
 
-    private func endFollowing() async throws(Failure) {
+    private func endFollowing() async throws(ToolError) {
         do throws(ClientError) {
             _ = try await store.follow(MirrorBatch(after: position, end: position))
         } catch {
             // An earlier attempt has ended it, whose answer was lost.
             if case .rejected(let status) = error.kind, status.code == .failedPrecondition { return }
-            throw Failure("the store: \(error)", code: .noAnswer)
+            throw ToolError("the store: \(error)", code: .noAnswer)
         }
     }
 }

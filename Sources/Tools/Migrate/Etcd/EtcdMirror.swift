@@ -12,7 +12,7 @@ import Wire
 actor EtcdMirror {
     enum Goal { case catchUp, switchOver }
     /// Runs a `LeaseRelease` that knows these advertised addresses of etcd, in a process of its own. Returns the process id.
-    typealias StartRelease = @Sendable ([Endpoint]) throws(Failure) -> Int32
+    typealias StartRelease = @Sendable ([Endpoint]) throws(ToolError) -> Int32
 
     let etcd: Client
     let store: Client
@@ -31,7 +31,7 @@ actor EtcdMirror {
     /// The store follows no longer: the switch-over has come.
     private(set) var isOver = false
     /// What keeps it from going on, and what it waits for.
-    private var failure: Failure?
+    private var failure: ToolError?
     private var trouble = ""
 
     /// One entry of the log has no more changes, nor more bytes, unless one revision has.
@@ -43,7 +43,7 @@ actor EtcdMirror {
     }
 
     func run(_ goal: Goal?) async -> Printed {
-        do throws(Failure) {
+        do throws(ToolError) {
             try await begin()
             switch goal {
             case .switchOver: return try await switchOver()
@@ -95,7 +95,7 @@ actor EtcdMirror {
     private static let heartbeatPause = Interval.seconds(2)
 
     /// Takes over all up to a revision of etcd's, or until the task is cancelled.
-    func follow(to target: UInt64) async throws(Failure) {
+    func follow(to target: UInt64) async throws(ToolError) {
         var lastStep = Loop.now
         // etcd's time to cut a response into fragments is quadratic in its events, so it is asked to only when a response is too large.
         var inFragments = false
@@ -107,7 +107,7 @@ actor EtcdMirror {
                 if etcd.options.etcdLogin != nil { _ = try await etcd.etcdRevision() }
                 try await etcd.etcdChanges(from: position + 1, inFragments: inFragments) { news in await self.take(news, target) }
             } catch {
-                if error.isAuthRefusal { throw Failure(error, at: "etcd") }
+                if error.isAuthRefusal { throw ToolError(error, at: "etcd") }
                 if error.isTooLarge, !inFragments {
                     inFragments = true
                     continue
@@ -123,7 +123,7 @@ actor EtcdMirror {
             await lookWhetherOver()
             if !trouble.isEmpty {
                 guard target == .max || Loop.now - lastStep < etcd.options.timeout else {
-                    throw Failure("replication stalled after revision \(position): \(trouble)", code: .noAnswer)
+                    throw ToolError("replication stalled after revision \(position): \(trouble)", code: .noAnswer)
                 }
                 if Loop.now - lastStep > Self.reportPause {
                     writeErrors("waiting at revision \(position): \(trouble)\n")
@@ -157,13 +157,13 @@ actor EtcdMirror {
         newest = max(newest, end.revision)
         if end.compacted > position + 1 { failure = forgotten(end.compacted) }
         let refusal = ClientError(.rejected(Status(.unknown, reason)))
-        if refusal.isAuthRefusal, etcd.options.etcdLogin == nil { failure = Failure(refusal, at: "etcd") }
+        if refusal.isAuthRefusal, etcd.options.etcdLogin == nil { failure = ToolError(refusal, at: "etcd") }
         trouble = "etcd ended the watch: \(reason)"
         return false
     }
 
-    private func forgotten(_ compacted: UInt64) -> Failure {
-        Failure(
+    private func forgotten(_ compacted: UInt64) -> ToolError {
+        ToolError(
             "etcd no longer has the changes after revision \(position): it is compacted up to \(compacted)",
             hint: "recreate the store with swiftwater import --follow, then start the mirror immediately")
     }
@@ -225,12 +225,12 @@ actor EtcdMirror {
         switch error.kind {
         case .rejected(let status) where status.code == .failedPrecondition: isOver = true
         case .rejected(let status) where status.code == .invalidArgument:
-            failure = Failure("the store cannot apply the changes after revision \(position): \(status.message)")
+            failure = ToolError("the store cannot apply the changes after revision \(position): \(status.message)")
         case .rejected where error.isOverQuota:
-            failure = Failure(
+            failure = ToolError(
                 "the store has reached its quota, and cannot follow etcd beyond revision \(position)",
                 hint: "raise --memory or --quota on every member, then run this command again before etcd compacts that revision")
-        case .rejected where error.isAuthRefusal: failure = Failure(error, at: "the store")
+        case .rejected where error.isAuthRefusal: failure = ToolError(error, at: "the store")
         default: trouble = "the store: \(error.brief)"
         }
     }

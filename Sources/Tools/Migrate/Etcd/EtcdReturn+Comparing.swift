@@ -7,7 +7,7 @@ import Wire
 
 extension EtcdReturn {
     /// Makes etcd hold what the store does at one revision, whatever it held; and its revision no lower than the store's.
-    func compare() async throws(Failure) {
+    func compare() async throws(ToolError) {
         mustCompare = false
         (page, hasMore, next, failure) = ([], true, Bytes([0]), nil)
         // This may take minutes, and the store would end a listing that is not read for so long.
@@ -19,7 +19,7 @@ extension EtcdReturn {
         }
         if let failure { throw failure }
         // The listing may have ended early, and the keys after it must not be deleted.
-        guard !Task.isCancelled else { throw Failure("interrupted before all keys were compared", code: .noAnswer) }
+        guard !Task.isCancelled else { throw ToolError("interrupted before all keys were compared", code: .noAnswer) }
         // To the last key.
         (end, hasMore) = (Bytes([0]), true)
         while let theirs = try await their() { try await remove(theirs, before: nil) }
@@ -29,7 +29,7 @@ extension EtcdReturn {
     }
 
     private func compare(_ entries: [KeyEntry]) async -> Bool {
-        do throws(Failure) {
+        do throws(ToolError) {
             if let last = entries.last { (end, hasMore) = (last.key.appending(Bytes([0])), true) }
             for entry in entries {
                 while let theirs = try await their(), theirs.key < entry.key { try await remove(theirs, before: entry.key) }
@@ -49,14 +49,14 @@ extension EtcdReturn {
     }
 
     /// Compares etcd with the store at a revision (0: the current one), and writes nothing. Nil if that revision is compacted.
-    func surveyEtcd(against revision: UInt64) async throws(Failure) -> EtcdSurvey? {
+    func surveyEtcd(against revision: UInt64) async throws(ToolError) -> EtcdSurvey? {
         survey = EtcdSurvey()
         page = []
         next = Bytes([0])
         do throws(ClientError) {
             try await store.eachEntry(Wire.RangeRequest(.prefix(Bytes()), .values, at: revision)) { await self.addToSurvey($0) }
         } catch {
-            guard error.isCompacted else { throw Failure(error, at: "the store") }
+            guard error.isCompacted else { throw ToolError(error, at: "the store") }
             return nil
         }
         if let failure { throw failure }
@@ -70,7 +70,7 @@ extension EtcdReturn {
         guard let last = entries.last else { return true }
         end = last.key.appending(Bytes([0]))
         hasMore = true
-        do throws(Failure) {
+        do throws(ToolError) {
             for entry in entries {
                 while let theirs = try await their(), theirs.key < entry.key { survey.add(etcd: page.removeFirst(), store: nil) }
                 survey.add(etcd: page.first?.key == entry.key ? page.removeFirst() : nil, store: entry)
@@ -83,7 +83,7 @@ extension EtcdReturn {
     }
 
     /// The next key of etcd's that was not compared.
-    private func their() async throws(Failure) -> KeyEntry? {
+    private func their() async throws(ToolError) -> KeyEntry? {
         if page.isEmpty, hasMore {
             let found = try await ask("etcd", nextPage)
             (page, hasMore) = (found.entries[...], found.hasMore)
@@ -102,7 +102,7 @@ extension EtcdReturn {
     }
 
     /// The store has no key from `theirs` up to `bound`. If more than this page may lie between them, one request deletes all.
-    private func remove(_ theirs: KeyEntry, before bound: Bytes?) async throws(Failure) {
+    private func remove(_ theirs: KeyEntry, before bound: Bytes?) async throws(ToolError) {
         let gap = KeyRange.span(from: theirs.key, before: bound)
         if hasMore, let last = page.last, gap.contains(last.key) {
             try await flush(deleting: [gap])
@@ -114,7 +114,7 @@ extension EtcdReturn {
     }
 
     /// Clients remember revisions of the store, and must never see a lower one: etcd gets as many as it lacks.
-    func raise(to target: UInt64) async throws(Failure) {
+    func raise(to target: UInt64) async throws(ToolError) {
         guard revision < target, !isFarBehind else { return }
         guard target - revision <= Self.mostRaised else {
             isFarBehind = true
@@ -125,7 +125,7 @@ extension EtcdReturn {
         }
         let change = KeyChange(key: claim.key, revision: 0, now: claim)
         while revision < target, !Task.isCancelled {
-            try await together(0..<Int(target - revision)) { _ throws(Failure) in
+            try await together(0..<Int(target - revision)) { _ throws(ToolError) in
                 try await ask("etcd") { () throws(ClientError) in try await self.write([change]) }
             }
         }
@@ -152,11 +152,11 @@ extension ClientError {
 /// Asks one side, and tells which one it was when that fails.
 func ask<T: Sendable>(
     _ side: String, isolation: isolated (any Actor)? = #isolation, _ question: () async throws(ClientError) -> T
-) async throws(Failure) -> T {
-    do { return try await question() } catch { throw Failure(error, at: side) }
+) async throws(ToolError) -> T {
+    do { return try await question() } catch { throw ToolError(error, at: side) }
 }
 
-extension Failure {
+extension ToolError {
     init(_ error: ClientError, at side: String) {
         let hint = error.isAuthRefusal ? "specify a user with the root role: --etcd-user for etcd, --user for the store" : nil
         self.init("\(side): \(error)", hint: hint, code: error.kind == .noAnswer && hint == nil ? .noAnswer : .clusterError)
@@ -166,18 +166,18 @@ extension Failure {
 /// Runs `work` for 200 elements at a time. Throws the first failure, when the others that have begun are done.
 func together<Element: Sendable>(
     _ elements: some RandomAccessCollection<Element>, isolation: isolated (any Actor)? = #isolation,
-    _ work: @escaping @Sendable (Element) async throws(Failure) -> Void
-) async throws(Failure) {
+    _ work: @escaping @Sendable (Element) async throws(ToolError) -> Void
+) async throws(ToolError) {
     let atOnce = 200
     for first in stride(from: 0, to: elements.count, by: atOnce) where !Task.isCancelled {
-        let failure = await withTaskGroup(of: Failure?.self) { group in
+        let failure = await withTaskGroup(of: ToolError?.self) { group in
             for element in elements.dropFirst(first).prefix(atOnce) {
                 group.addTask {
-                    do throws(Failure) { try await work(element) } catch { return error }
+                    do throws(ToolError) { try await work(element) } catch { return error }
                     return nil
                 }
             }
-            var failure: Failure?
+            var failure: ToolError?
             for await ended in group { failure = failure ?? ended }
             return failure
         }

@@ -49,7 +49,7 @@ actor EtcdReturn {
     var survey = EtcdSurvey()
     private var open: [KeyChange] = []
     private var openBytes = 0
-    var failure: Failure?
+    var failure: ToolError?
 
     /// etcd takes 128 operations and 1.5 MiB at a time unless it is told otherwise.
     private static let mostChanges = 120
@@ -65,7 +65,7 @@ actor EtcdReturn {
 
     /// Call `review` first.
     func run(_ goal: EtcdMirror.Goal?) async -> Printed {
-        do throws(Failure) {
+        do throws(ToolError) {
             try await claimEtcd(for: goal)
             // From here on this process renews them in etcd, so they would stay held for ever.
             try await ask("the store") { () throws(ClientError) in try await store.releaseAllLeases() }
@@ -74,13 +74,13 @@ actor EtcdReturn {
             return error.printed
         }
         // `keepOn` returns when another process has claimed etcd. When either task ends, the other is cancelled.
-        let result = await withTaskGroup(of: Result<Printed, Failure>?.self) { group in
+        let result = await withTaskGroup(of: Result<Printed, ToolError>?.self) { group in
             group.addTask {
                 await self.keepOn()
                 return nil
             }
             group.addTask { await self.outcome(of: goal) }
-            var result: Result<Printed, Failure>?
+            var result: Result<Printed, ToolError>?
             for await ended in group {
                 result = result ?? ended
                 group.cancelAll()
@@ -94,8 +94,8 @@ actor EtcdReturn {
         }
     }
 
-    private func outcome(of goal: EtcdMirror.Goal?) async -> Result<Printed, Failure> {
-        do throws(Failure) {
+    private func outcome(of goal: EtcdMirror.Goal?) async -> Result<Printed, ToolError> {
+        do throws(ToolError) {
             try await compare()
             try await follow(to: goal == nil ? .max : try await present())
             if goal != nil { try await compareWhileNeeded() }
@@ -108,9 +108,9 @@ actor EtcdReturn {
     }
 
     /// A comparison is not complete when a lease ends in etcd while it runs.
-    private func compareWhileNeeded() async throws(Failure) {
+    private func compareWhileNeeded() async throws(ToolError) {
         for _ in 0..<Self.mostComparisons where mustCompare { try await compare() }
-        guard !mustCompare else { throw Failure("leases expire in etcd faster than they can be renewed", code: .noAnswer) }
+        guard !mustCompare else { throw ToolError("leases expire in etcd faster than they can be renewed", code: .noAnswer) }
     }
 
     private func printed(_ text: String, _ more: [(String, any JSONValue)] = []) -> Printed {
@@ -119,16 +119,16 @@ actor EtcdReturn {
     }
 
     /// The store's revision.
-    func present() async throws(Failure) -> UInt64 {
+    func present() async throws(ToolError) -> UInt64 {
         guard closedAt == 0 else { return closedAt }
         return try await ask("the store") { () throws(ClientError) in try await store.eachKey(limit: 1) { _ in false } }
     }
 
-    private func switchOver() async throws(Failure) -> Printed {
+    private func switchOver() async throws(ToolError) -> Printed {
         let began = Loop.now
         let last = try await ask("the store") { () throws(ClientError) in try await store.follow(MirrorBatch(after: 0, begins: true)) }
         closedAt = last
-        do throws(Failure) {
+        do throws(ToolError) {
             if let refusal = try await refusalForWaiters() {
                 // A waiter has come since the review. No client has moved yet, so the store can open again.
                 guard try await presentClaim() == claim.value else { throw Self.replaced }
@@ -137,7 +137,7 @@ actor EtcdReturn {
             }
             try await noteLastLeases()
             try await follow(to: last)
-            guard position == last else { throw Failure("interrupted at revision \(position) of \(last)", code: .noAnswer) }
+            guard position == last else { throw ToolError("interrupted at revision \(position) of \(last)", code: .noAnswer) }
             try await handOverLeases()
             try await compareWhileNeeded()
             try await releaseEtcd()
@@ -157,14 +157,14 @@ actor EtcdReturn {
 
 // The claim on etcd.
 extension EtcdReturn {
-    static let replaced = Failure("stopping because another mirror writes to etcd now, or has switched over")
+    static let replaced = ToolError("stopping because another mirror writes to etcd now, or has switched over")
 
-    private static let closed = Failure(
+    private static let closed = ToolError(
         "the store refuses writes, so etcd may have newer data: nothing was changed",
         hint: "finish an interrupted switch-over with --switch-over. To overwrite etcd, open the store with mirror --without-etcd")
 
     /// A closed store without a claim in etcd has been switched over, and etcd holds the writes of clients.
-    func requireOpenStore(for goal: EtcdMirror.Goal?) async throws(Failure) {
+    func requireOpenStore(for goal: EtcdMirror.Goal?) async throws(ToolError) {
         closedAt = 0
         guard try await isStoreClosed() else { return }
         let last = try await ask("the store") { () throws(ClientError) in try await store.follow(MirrorBatch(after: 0)) }
@@ -174,7 +174,7 @@ extension EtcdReturn {
         closedAt = last
     }
 
-    private func claimEtcd(for goal: EtcdMirror.Goal?) async throws(Failure) {
+    private func claimEtcd(for goal: EtcdMirror.Goal?) async throws(ToolError) {
         try await requireOpenStore(for: goal)
         if closedAt != 0 { try await noteLastLeases() }
         let change = KeyChange(key: claim.key, revision: 0, now: claim)
@@ -182,16 +182,16 @@ extension EtcdReturn {
         if closedAt == 0, try await isStoreClosed() { throw Self.closed }
     }
 
-    private func isStoreClosed() async throws(Failure) -> Bool {
+    private func isStoreClosed() async throws(ToolError) -> Bool {
         try await ask("the store") { () throws(ClientError) in try await store.isClosedToWrites() }
     }
 
-    func presentClaim() async throws(Failure) -> Value? {
+    func presentClaim() async throws(ToolError) -> Value? {
         try await ask("etcd") { () throws(ClientError) in try await etcd.etcdEntry(claim.key) }?.value
     }
 
     /// A repeat of the deletion finds no claim, so only a claim of another process counts as a failure.
-    private func releaseEtcd() async throws(Failure) {
+    private func releaseEtcd() async throws(ToolError) {
         isReleasing = true
         let deletion = KeyChange(key: claim.key, revision: 0, now: nil)
         if let last = try await ask("etcd", { () throws(ClientError) in try await etcd.changeEtcd([deletion], if: claim) }) {
@@ -218,17 +218,17 @@ extension EtcdReturn {
 // Following.
 extension EtcdReturn {
     /// Brings what changes up to a revision of the store's.
-    private func follow(to target: UInt64) async throws(Failure) {
+    private func follow(to target: UInt64) async throws(ToolError) {
         while position < target, !Task.isCancelled {
             do throws(ClientError) {
                 var changes = store.changes(of: .prefix(Bytes()), from: position + 1).makeAsyncIterator()
                 while position < target, !mustCompare, let revisions = try await changes.nextRevisions() {
-                    do throws(Failure) { try await take(revisions) } catch { throw self.stop(error) }
+                    do throws(ToolError) { try await take(revisions) } catch { throw self.stop(error) }
                 }
             } catch {
                 if let failure { throw failure }
                 // A comparison with a wiped store would delete etcd's keys.
-                guard error.earliestRevision != nil, !error.isAnotherStore else { throw Failure("the store: \(error)", code: .noAnswer) }
+                guard error.earliestRevision != nil, !error.isAnotherStore else { throw ToolError("the store: \(error)", code: .noAnswer) }
                 mustCompare = true
             }
             if mustCompare { try await compare() }
@@ -236,7 +236,7 @@ extension EtcdReturn {
     }
 
     /// Whole revisions at a time.
-    private func take(_ revisions: [KeyChange]) async throws(Failure) {
+    private func take(_ revisions: [KeyChange]) async throws(ToolError) {
         var (rest, taken) = (revisions[...], 0)
         while case let revision = rest.firstRevision, let number = revision.first?.revision {
             rest = rest[revision.endIndex...]
@@ -252,7 +252,7 @@ extension EtcdReturn {
     }
 
     /// A large deletion becomes one revision of etcd's, if one transaction there can hold its steps.
-    private func take(_ batch: MirrorBatch) async throws(Failure) {
+    private func take(_ batch: MirrorBatch) async throws(ToolError) {
         if batch.revoked != 0 {
             leases[batch.revoked] = nil
             try await revoke(batch.revoked)
@@ -268,7 +268,7 @@ extension EtcdReturn {
     }
 
     /// Nobody reads etcd yet, so of each key only the last change counts.
-    private func take(singly revisions: ArraySlice<KeyChange>) async throws(Failure) {
+    private func take(singly revisions: ArraySlice<KeyChange>) async throws(ToolError) {
         var last: [Bytes: Int] = [:]
         for (place, change) in revisions.enumerated() { last[change.key] = place }
         for (place, change) in revisions.enumerated() where last[change.key] == place { try await add(change) }
@@ -278,13 +278,13 @@ extension EtcdReturn {
     }
 
     /// Keeps the reason beside a client's error.
-    private func stop(_ failure: Failure) -> ClientError {
+    private func stop(_ failure: ToolError) -> ClientError {
         self.failure = failure
         return ClientError(.cancelled(isCertain: true))
     }
 
     /// Goes with others into one transaction.
-    func add(_ change: KeyChange) async throws(Failure) {
+    func add(_ change: KeyChange) async throws(ToolError) {
         guard change.key != claim.key else { return }
         if open.count >= Self.mostChanges || openBytes + change.size > Self.mostBytes { try await flush() }
         var change = change
@@ -297,7 +297,7 @@ extension EtcdReturn {
         openBytes += change.size
     }
 
-    func flush(deleting ranges: [KeyRange] = []) async throws(Failure) {
+    func flush(deleting ranges: [KeyRange] = []) async throws(ToolError) {
         guard !open.isEmpty || !ranges.isEmpty else { return }
         let changes = open
         (open, openBytes) = ([], 0)
@@ -315,12 +315,12 @@ extension EtcdReturn {
         }
     }
 
-    private static func failure(_ error: ClientError, writing changes: [KeyChange]) -> Failure {
+    private static func failure(_ error: ClientError, writing changes: [KeyChange]) -> ToolError {
         // Only a change that goes alone exceeds `mostBytes`.
         guard case .rejected = error.kind, let change = changes.first, change.size > mostBytes else {
-            return Failure(error, at: "etcd")
+            return ToolError(error, at: "etcd")
         }
-        return Failure(
+        return ToolError(
             "etcd refuses the key \(change.key.brief), which has \(change.size) bytes with its value: \(error)",
             hint: "start etcd with a larger --max-request-bytes, or make the value smaller")
     }

@@ -38,7 +38,7 @@ extension EtcdSnapshotArguments: Tool {
         do { target = try OutputFile(file) } catch { return error.printed }
         defer { target.discard() }
         guard !target.isTerminal else { throw UsageError("a snapshot is binary: name a file, or redirect the output") }
-        do throws(Failure) {
+        do throws(ToolError) {
             var keyspace = Keyspace()
             let source = try input.load(at: point, in: program, bufferedNear: file, into: &keyspace)
             let remarks = try write(keyspace.frozen(), of: source.cluster, to: target)
@@ -51,7 +51,7 @@ extension EtcdSnapshotArguments: Tool {
     }
 
     /// Returns remarks for the user.
-    private func write(_ store: FrozenKeyspace, of cluster: ClusterID, to target: OutputFile) throws(Failure) -> [String] {
+    private func write(_ store: FrozenKeyspace, of cluster: ClusterID, to target: OutputFile) throws(ToolError) -> [String] {
         let content = SnapshotEncoder(store, term: 1, configurationIndex: 0, configuration: Bytes())
         let head = BackupEncoder(content, cluster: cluster, member: 0, takenMs: wallMilliseconds()).head
         let origin = BackupOrigin(head: head, content: content.head)

@@ -18,7 +18,7 @@ struct LeaseRelease {
     private static let longestRestart = Interval.seconds(60)
     private static let pause = Interval.milliseconds(500)
 
-    func run() async throws(Failure) {
+    func run() async throws(ToolError) {
         var held = try await ask("the store") { () throws(ClientError) in try await store.leases() }
         var asksAt: [UInt64: Instant] = [:]
         var seenAt = Loop.now
@@ -30,7 +30,7 @@ struct LeaseRelease {
                 let downtime = Loop.now - seenAt
                 free = Set(held.filter { downtime > min(.milliseconds($0.ttlMs), Self.longestRestart) + Self.pause }.map(\.id))
             } else {
-                do throws(Failure) {
+                do throws(ToolError) {
                     if !knowsMembers {
                         let members = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdMembers() }
                         await probe.close()
@@ -49,7 +49,7 @@ struct LeaseRelease {
             try await ask("the store") { () throws(ClientError) in try await store.release(Array(free)) }
             held.removeAll { free.contains($0.id) }
             do { try await Task.sleep(nanoseconds: Self.pause.nanoseconds) } catch {
-                throw Failure("interrupted: up to \(held.count) leases are still held", code: .noAnswer)
+                throw ToolError("interrupted: up to \(held.count) leases are still held", code: .noAnswer)
             }
         }
         await probe.close()
@@ -67,7 +67,7 @@ extension Runner {
     /// Without `etcd`, releases all held leases at once.
     func releaseLeases(watching etcd: Client?, advertised: [Endpoint], _ loss: LossGuard) async -> Printed {
         let risk = "a lock that a client holds there could get a second holder here"
-        do throws(Failure) {
+        do throws(ToolError) {
             if let etcd {
                 if try await etcd.etcdTakesWrites() {
                     try loss.check("etcd takes writes, so \(risk)", remedy: "run --switch-over first, or stop every member of etcd")
@@ -86,13 +86,13 @@ extension Runner {
 
 extension Client {
     /// Tries a write whose condition cannot hold. False if etcd refuses it or does not answer.
-    fileprivate func etcdTakesWrites() async throws(Failure) -> Bool {
+    fileprivate func etcdTakesWrites() async throws(ToolError) -> Bool {
         if await isEtcdStopped() { return false }
         do throws(ClientError) {
             _ = try await changeEtcd([KeyChange(key: KeyEntry.claimKey, revision: 0, now: nil)], if: .newClaim(by: 0))
             return true
         } catch {
-            guard !error.isAuthRefusal else { throw Failure(error, at: "etcd") }
+            guard !error.isAuthRefusal else { throw ToolError(error, at: "etcd") }
             return false
         }
     }
@@ -116,7 +116,7 @@ extension Client {
     }
 
     /// Asks for a hundred at a time.
-    nonisolated func etcdLeases(_ ids: [UInt64]) async throws(Failure) -> [Lease] {
+    nonisolated func etcdLeases(_ ids: [UInt64]) async throws(ToolError) -> [Lease] {
         let atOnce = 100
         var found: [Lease] = []
         for first in stride(from: 0, to: ids.count, by: atOnce) {

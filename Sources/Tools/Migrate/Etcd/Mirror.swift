@@ -97,10 +97,10 @@ extension MirrorArguments: Tool {
 
     /// The review and the question change nothing, so a signal may end the process during them.
     private func runBack(_ mirror: EtcdReturn, _ goal: EtcdMirror.Goal?) -> Printed {
-        let review = blocking { () -> Result<EtcdSurvey?, Failure> in
-            do throws(Failure) { return .success(try await mirror.review(for: goal)) } catch { return .failure(error) }
+        let review = blocking { () -> Result<EtcdSurvey?, ToolError> in
+            do throws(ToolError) { return .success(try await mirror.review(for: goal)) } catch { return .failure(error) }
         }
-        do throws(Failure) {
+        do throws(ToolError) {
             if let survey = try review.get() {
                 try loss.confirm(survey.preview, question: "Overwrite etcd?", remedy: "check --endpoints and --to-etcd")
             }
@@ -125,7 +125,7 @@ extension MirrorArguments: Tool {
             options.token.map { "SWIFTWATER_TOKEN=\($0)" },
             options.etcdLogin.map { "\(EtcdAccess.userVariable)=\($0.user):\($0.password)" },
         ].compactMap { $0 }
-        return { members throws(Failure) in
+        return { members throws(ToolError) in
             let advertised = members.isEmpty ? [] : ["--etcd-members", members.map(\.description).joined(separator: ",")]
             return try ChildProcess.detach(
                 [Up.program(of: getpid()) ?? CommandLine.arguments[0], "mirror", "--release-leases"] + advertised + words,

@@ -12,7 +12,7 @@ extension Runner {
         do throws(ClientError) {
             let last = try await client.follow(MirrorBatch(after: 0))
             let cluster = try await client.status().clusterID
-            do throws(Failure) { try await requireUnused(etcd, by: cluster, loss) } catch { return error.printed }
+            do throws(ToolError) { try await requireUnused(etcd, by: cluster, loss) } catch { return error.printed }
             // An interrupted switch-over may have held them.
             try await client.releaseAllLeases()
             let now = wallMilliseconds()
@@ -25,7 +25,7 @@ extension Runner {
     }
 
     /// etcd must have stopped, or still be the target of an unfinished switch-over from this cluster.
-    private func requireUnused(_ etcd: Client?, by cluster: ClusterID, _ loss: LossGuard) async throws(Failure) {
+    private func requireUnused(_ etcd: Client?, by cluster: ClusterID, _ loss: LossGuard) async throws(ToolError) {
         guard let etcd else {
             return try loss.check(
                 "etcd may still take writes, which the store would lack", remedy: "name etcd's members with --from-etcd to check that")

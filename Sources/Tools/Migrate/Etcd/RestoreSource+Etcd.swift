@@ -9,13 +9,13 @@ import TLS
 extension RestoreSource {
     /// Reads a snapshot, or a database. A database in a member's folder lacks the newest writes, so the log beside it is replayed.
     /// `follows`: the store will follow that etcd. `loss` is nil for a command that cannot accept one.
-    init(etcdAt path: String, follows: Bool = false, _ loss: LossGuard?, into keyspace: inout Keyspace) throws(Failure) {
+    init(etcdAt path: String, follows: Bool = false, _ loss: LossGuard?, into keyspace: inout Keyspace) throws(ToolError) {
         guard let folder = EtcdFolder(holding: path) else {
             self = try RestoreSource(etcd: try BoltFile.at(path), into: &keyspace)
             return
         }
         guard (try? folder.lock()) != false else {
-            throw Failure(
+            throw ToolError(
                 "\(path) is in use: its etcd is running", hint: "stop it first, or use a file from etcdctl snapshot save",
                 code: .unavailable)
         }
@@ -30,8 +30,8 @@ extension RestoreSource {
             remarks += try Self.replay(try stopped.get(), follows: follows, onto: &keyspace)
         } catch {
             let problem = "\(error). Without all of etcd's log, acknowledged writes after revision \(keyspace.revision) may be missing"
-            guard let loss else { throw Failure(problem, code: Failure(error).code) }
-            try loss.check(problem, remedy: "use a snapshot or another member's directory", code: Failure(error).code)
+            guard let loss else { throw ToolError(problem, code: ToolError(error).code) }
+            try loss.check(problem, remedy: "use a snapshot or another member's directory", code: ToolError(error).code)
             remarks.append(problem)
         }
         self = RestoreSource(etcdStore: keyspace, isVerified: false, remarks: remarks)
@@ -55,7 +55,7 @@ extension RestoreSource {
         return hasPeers ? ["\(end). Later writes that never reached it are missing"] : []
     }
 
-    init(etcd file: consuming BoltFile, into keyspace: inout Keyspace) throws(Failure) {
+    init(etcd file: consuming BoltFile, into keyspace: inout Keyspace) throws(ToolError) {
         var found = try EtcdFile.load(file)
         swap(&keyspace, &found.keyspace)
         if let saved = found.origin {

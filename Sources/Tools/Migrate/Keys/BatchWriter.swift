@@ -38,7 +38,7 @@ final class BatchWriter {
     private(set) var written: [ClosedRange<Int>] = []
     private(set) var unknown: [ClosedRange<Int>] = []
     /// The first failure in file order. No batch is started after it is seen.
-    private(set) var failure: Failure?
+    private(set) var failure: ToolError?
 
     /// A dry run puts the writes in a branch that never runs, where the cluster still checks them.
     init(_ client: Client, isDryRun: Bool = false) { (self.client, self.isDryRun) = (client, isDryRun) }
@@ -47,13 +47,13 @@ final class BatchWriter {
         count == batchRecords || bytes + record.size > batchBytes
     }
 
-    func add(_ record: ImportRecord) throws(Failure) {
+    func add(_ record: ImportRecord) throws(ToolError) {
         if Self.startsBatch(record, after: batch.count, bytes: bytes) { try flush() }
         batch.append(record)
         bytes += record.size
     }
 
-    func flush() throws(Failure) {
+    func flush() throws(ToolError) {
         guard !batch.isEmpty else { return }
         let keys = Set(batch.map(\.key))
         // Concurrent transactions may be applied in any order, and the last record for a key must win.
@@ -89,7 +89,7 @@ final class BatchWriter {
         case .outcomeUnknown, .badAnswer: unknown.append(first.number...last.number)
         default: break
         }
-        failure = failure ?? Failure(error, writing: first)
+        failure = failure ?? ToolError(error, writing: first)
     }
 
     /// Members do not publish their limits, so a rejected transaction is halved until it fits or a single record is at fault.
@@ -118,7 +118,7 @@ final class BatchWriter {
     }
 }
 
-extension Failure {
+extension ToolError {
     init(_ error: ClientError, writing record: ImportRecord) {
         // Other batches may have been applied, so the message must not claim that nothing changed.
         var error = error

@@ -40,7 +40,7 @@ extension ExportArguments: Tool {
         let request = Wire.RangeRequest(.prefix(Bytes(utf8: prefix ?? "")), .values, at: at ?? 0, .linearizable)
         let runner = Runner(client: try program.client(connection), style: connection.output == .json ? .json : .plain, write: writeAll)
         defer { blocking { await runner.client.close() } }
-        do throws(Failure) {
+        do throws(ToolError) {
             let target = try OutputFile(file)
             defer { target.discard() }
             if target.replacesData, (try? BackupFile(file))?.isExport != true {
@@ -54,7 +54,7 @@ extension ExportArguments: Tool {
 }
 
 extension OutputFile {
-    fileprivate func append(lines: [UInt8]) throws(Failure) {
+    fileprivate func append(lines: [UInt8]) throws(ToolError) {
         if isTerminal { StatusLine.makeWay() }
         try append(isTerminal ? ExportFormat.forTerminal(lines) : lines)
     }
@@ -62,7 +62,7 @@ extension OutputFile {
 
 extension Runner {
     fileprivate func export(_ request: Wire.RangeRequest, to target: OutputFile, _ loss: LossGuard) async -> Printed {
-        let state = Mutex((keys: 0, bytes: UInt64(0), failure: Failure?.none))
+        let state = Mutex((keys: 0, bytes: UInt64(0), failure: ToolError?.none))
         let bar = ProgressBar()
         let revision: UInt64
         do throws(ClientError) {
@@ -71,7 +71,7 @@ extension Runner {
             revision = try await client.eachEntry(request) { entries in
                 let lines = ExportFormat.lines(entries)
                 return state.withLock { state in
-                    do throws(Failure) { try target.append(lines: lines) } catch { state.failure = error }
+                    do throws(ToolError) { try target.append(lines: lines) } catch { state.failure = error }
                     state.keys += entries.count
                     state.bytes += UInt64(lines.count)
                     if showsProgress { bar.show(UInt64(state.keys), of: total, "exported \(countedKeys(state.keys))") }
@@ -87,7 +87,7 @@ extension Runner {
         }
         let (keys, bytes, failure) = state.withLock { $0 }
         if let failure { return target.isClosedPipe ? Printed(code: failure.code) : failure.printed }
-        do throws(Failure) {
+        do throws(ToolError) {
             if keys == 0, target.replacesData {
                 try loss.check("no key matches, so \(target.name) would be emptied", remedy: "check the prefix and the endpoints")
             }

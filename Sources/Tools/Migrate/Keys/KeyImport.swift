@@ -33,7 +33,7 @@ struct KeyImport {
 
     func run(_ client: Client) -> Printed {
         defer { blocking { await client.close() } }
-        do throws(Failure) {
+        do throws(ToolError) {
             let file = try ImportFile(path)
             let survey = try validate(file)
             if isDryRun { return try rehearse(file, survey, client) }
@@ -46,16 +46,16 @@ struct KeyImport {
 
     /// A dry run that cannot connect.
     func checkFileAlone(because reason: String) -> Printed {
-        do throws(Failure) { return summary(try validate(try ImportFile(path)), uncheckedBecause: reason) } catch {
+        do throws(ToolError) { return summary(try validate(try ImportFile(path)), uncheckedBecause: reason) } catch {
             return report(error, nil)
         }
     }
 
     private func skips(_ record: ImportRecord) -> Bool { record.isLeased && leased == .skip }
 
-    private func validate(_ file: ImportFile) throws(Failure) -> Survey {
+    private func validate(_ file: ImportFile) throws(ToolError) -> Survey {
         if let refusal = Compression.refusal(of: file.name, startingWith: file.start(count: Compression.startBytes)) {
-            throw Failure(refusal, code: .damaged)
+            throw ToolError(refusal, code: .damaged)
         }
         var survey = Survey()
         let losses = try RecordReader.read(file) { record in
@@ -69,7 +69,7 @@ struct KeyImport {
         }
         if !losses.isEmpty { try loss.check("\(file.name): \(losses.joined(separator: "; "))", code: .damaged) }
         guard survey.leased == 0 || leased != nil else {
-            throw Failure(
+            throw ToolError(
                 "\(file.name) has \(countedKeys(survey.leased)) with a lease, and leases cannot be imported",
                 hint: "pass --leased skip to omit such keys, or --leased keep to make them permanent, which blocks a lock for ever",
                 code: .usage)
@@ -83,7 +83,7 @@ struct KeyImport {
     }
 
     /// Finds what the cluster would refuse. Without a cluster or credentials, a valid file passes with a warning.
-    private func rehearse(_ file: ImportFile, _ survey: Survey, _ client: Client) throws(Failure) -> Printed {
+    private func rehearse(_ file: ImportFile, _ survey: Survey, _ client: Client) throws(ToolError) -> Printed {
         var survey = survey
         guard survey.keys > 0 else { return summary(survey) }
         let answer = blocking { () -> Result<Wire.Status, ClientError> in
@@ -91,13 +91,13 @@ struct KeyImport {
         }
         let status: Wire.Status
         do { status = try answer.get() } catch {
-            guard error.kind == .noAnswer || error.isAuthRefusal else { throw Failure("\(error)") }
+            guard error.kind == .noAnswer || error.isAuthRefusal else { throw ToolError("\(error)") }
             return summary(survey, uncheckedBecause: "\(error)")
         }
         var forecast = try QuotaForecast(status, client)
         if let largest = survey.largest { try checkSize(of: largest, client) }
         let writer = BatchWriter(client, isDryRun: true)
-        _ = try RecordReader.read(file) { [longest = survey.longest] (record) throws(Failure) in
+        _ = try RecordReader.read(file) { [longest = survey.longest] (record) throws(ToolError) in
             // Permissions depend only on the keys, so the other values stay out of the cluster's log.
             var probe = record
             if record.number != longest.number { probe.value = .data(Bytes()) }
@@ -114,17 +114,17 @@ struct KeyImport {
     }
 
     /// The leader applies its size limits even to a branch that cannot run. Other errors are left to the real writes.
-    private func checkSize(of record: ImportRecord, _ client: Client) throws(Failure) {
-        let failure = blocking { () -> Failure? in
+    private func checkSize(of record: ImportRecord, _ client: Client) throws(ToolError) {
+        let failure = blocking { () -> ToolError? in
             do throws(ClientError) {
                 let never = Condition(.key(record.key), .less, .modified(0))
                 _ = try await client.transact(if: [never], then: [.setting(record.key, to: record.value, nil)])
                 return nil
             } catch {
                 if case .rejected(let status) = error.kind, status.code == .resourceExhausted, !error.isRateLimit {
-                    return Failure(error, writing: record)
+                    return ToolError(error, writing: record)
                 }
-                return error.kind == .noAnswer ? Failure("\(error)", code: .noAnswer) : nil
+                return error.kind == .noAnswer ? ToolError("\(error)", code: .noAnswer) : nil
             }
         }
         if let failure { throw failure }
@@ -133,9 +133,9 @@ struct KeyImport {
     private func write(_ file: ImportFile, _ survey: Survey, to writer: BatchWriter) -> Printed {
         let interrupts = Interrupts([SIGINT, SIGTERM]) { [interruption = writer.interruption] _ in interruption.request() }
         defer { interrupts.end() }
-        var failure: Failure?
-        do throws(Failure) {
-            _ = try RecordReader.read(file) { (record) throws(Failure) in
+        var failure: ToolError?
+        do throws(ToolError) {
+            _ = try RecordReader.read(file) { (record) throws(ToolError) in
                 if !skips(record) { try writer.add(record) }
                 bar.show(UInt64(writer.count), of: UInt64(survey.keys), "imported \(countedKeys(writer.count))")
             }
@@ -145,7 +145,9 @@ struct KeyImport {
         }
         writer.drain()
         if let failure = writer.failure ?? failure { return report(failure, writer) }
-        guard writer.count == survey.keys else { return report(Failure("\(file.name) changed during the import", code: .damaged), writer) }
+        guard writer.count == survey.keys else {
+            return report(ToolError("\(file.name) changed during the import", code: .damaged), writer)
+        }
         return summary(survey)
     }
 
@@ -167,7 +169,7 @@ struct KeyImport {
         return printed
     }
 
-    private func report(_ failure: Failure, _ writer: BatchWriter?) -> Printed {
+    private func report(_ failure: ToolError, _ writer: BatchWriter?) -> Printed {
         let (count, written, unknown) = (writer?.count ?? 0, writer?.written ?? [], writer?.unknown ?? [])
         guard !isJSON else {
             let json = JSONText.of([
@@ -182,6 +184,6 @@ struct KeyImport {
         if count > 0 { lines.append("written: \(countedKeys(count)), from records \(list(written))") }
         if !unknown.isEmpty { lines.append("possibly written: records \(list(unknown))") }
         lines.append(lines.isEmpty ? "nothing was written" : "no other record was written; run the import again to complete it")
-        return Failure(failure.description, hint: lines.joined(separator: "\n"), code: failure.code).printed
+        return ToolError(failure.description, hint: lines.joined(separator: "\n"), code: failure.code).printed
     }
 }

@@ -15,7 +15,7 @@ struct QuotaForecast {
     private var growth = 0
     private var keys: ClosedRange<Bytes>?
 
-    init(_ status: Wire.Status, _ client: Client) throws(Failure) {
+    init(_ status: Wire.Status, _ client: Client) throws(ToolError) {
         space = StoreSpace(usedBytes: Int(clamping: status.storeBytes), quotaBytes: Int(clamping: status.quotaBytes))
         quotas = try client.waiting { () async throws(ClientError) in try await client.quotaRehearsal(status) }
     }
@@ -29,14 +29,14 @@ struct QuotaForecast {
     }
 
     /// Returns warnings.
-    func check(_ file: ImportFile, skipping skips: @escaping (ImportRecord) -> Bool, _ client: Client) throws(Failure) -> [String] {
+    func check(_ file: ImportFile, skipping skips: @escaping (ImportRecord) -> Bool, _ client: Client) throws(ToolError) -> [String] {
         guard let keys, !limited.isEmpty || space.quotaBytes > 0 && growth >= space.quotaBytes - space.usedBytes else { return [] }
         var (run, warnings) = (self, [String]())
         (run.quotas, warnings) = try client.waiting { () async throws(ClientError) in try await client.measuring(limited, for: quotas) }
         let stored = Self.storedSizes(of: keys, client)
         var (sizes, batch, bytes) = (stored ?? [:], [(record: ImportRecord, growth: KeySize)](), 0)
-        do throws(Failure) {
-            _ = try RecordReader.read(file) { (record) throws(Failure) in
+        do throws(ToolError) {
+            _ = try RecordReader.read(file) { (record) throws(ToolError) in
                 guard !skips(record) else { return }
                 if BatchWriter.startsBatch(record, after: batch.count, bytes: bytes) {
                     try run.apply(batch)
@@ -55,7 +55,7 @@ struct QuotaForecast {
     }
 
     /// Halves a refused transaction, as `BatchWriter` does. The store accepts the one that fills it, and refuses the next that grows it.
-    private mutating func apply(_ batch: [(record: ImportRecord, growth: KeySize)]) throws(Failure) {
+    private mutating func apply(_ batch: [(record: ImportRecord, growth: KeySize)]) throws(ToolError) {
         var (rest, width) = (batch[...], batch.count)
         while let first = rest.first {
             let part = rest.prefix(width)
@@ -65,7 +65,7 @@ struct QuotaForecast {
                 ? "the store would reach \(storeQuota); delete keys, or raise --memory or --quota"
                 : quotas.apply(part.map { ($0.record.key, $0.growth) })?.failure.message
             if let refusal {
-                guard part.count > 1 else { throw Failure("cannot import \(first.record.location): \(refusal)") }
+                guard part.count > 1 else { throw ToolError("cannot import \(first.record.location): \(refusal)") }
                 width = (part.count + 1) / 2
             } else {
                 space.usedBytes += growth

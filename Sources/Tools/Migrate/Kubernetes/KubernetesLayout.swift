@@ -37,7 +37,7 @@ struct KubernetesLayout: Sendable {
     }
 
     /// The resources that have objects, such as `pods/`. Events expire with their leases, and are left out. `first` finds a range's first key.
-    func resources(first: (KeyRange) throws(Failure) -> Bytes?) throws(Failure) -> [String] {
+    func resources(first: (KeyRange) throws(ToolError) -> Bytes?) throws(ToolError) -> [String] {
         var (found, start) = ([String](), Optional(root))
         while let from = start, let next = try first(.span(from: from, before: KeyRange.prefix(root).bounds.end)) {
             let parts = parts(of: next)

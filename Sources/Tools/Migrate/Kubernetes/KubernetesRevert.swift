@@ -132,19 +132,19 @@ struct KubernetesRevert: Sendable {
 
     /// Kubernetes would delete the objects again.
     /// `current`: the namespace, if it has changed.
-    func check(_ past: PastKeys, _ plan: RevertPlan, current: KubernetesObject?) throws(Failure) {
+    func check(_ past: PastKeys, _ plan: RevertPlan, current: KubernetesObject?) throws(ToolError) {
         guard let namespace, let key = namespaceKey else { return }
         guard let then = past.entries.first(where: { $0.key == key }) else {
-            throw Failure(
+            throw ToolError(
                 "namespace \(namespace) did not exist at revision \(past.revision): there is no key \(Quoting.word(key))",
                 hint: "give --to a time before its deletion, and --kubernetes-prefix if kube-apiserver has an --etcd-prefix")
         }
         guard KubernetesObject(then.value)?.isBeingDeleted != true else {
-            throw Failure(
+            throw ToolError(
                 "namespace \(namespace) was already being deleted at revision \(past.revision)", hint: "give --to an earlier time")
         }
         if let left = plan.leftAlone.first(where: { $0.key == key }), left.reason == .ownerGone {
-            throw Failure(
+            throw ToolError(
                 "the garbage collector would delete namespace \(namespace) again: \(left.obstacle ?? "")",
                 hint: [
                     left.reason.failure?.hint,
@@ -152,7 +152,7 @@ struct KubernetesRevert: Sendable {
                 ].compactMap { $0 }.joined(separator: "\n"))
         }
         if let current, current.isBeingDeleted, current.uid != KubernetesObject(then.value)?.uid {
-            throw Failure(
+            throw ToolError(
                 "Kubernetes is still deleting a newer namespace \(namespace), and would delete the restored objects with it",
                 hint: "to save the newer one and its volumes, give --to a time at which it existed")
         }

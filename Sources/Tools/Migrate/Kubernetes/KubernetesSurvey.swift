@@ -17,7 +17,7 @@ struct KubernetesSurvey: Sendable {
     /// Finds no obstacle.
     init() {}
 
-    init(for changes: [RevertPlan.Change], among past: [KeyEntry], _ layout: KubernetesLayout, _ source: RevertSource) throws(Failure) {
+    init(for changes: [RevertPlan.Change], among past: [KeyEntry], _ layout: KubernetesLayout, _ source: RevertSource) throws(ToolError) {
         let hasServices = changes.contains { $0.key.hasPrefix(layout.services) && $0.value != nil }
         let wanted = Self.outsideOwners(of: changes, among: past, layout)
         guard hasServices || !wanted.isEmpty else { return }
@@ -66,7 +66,7 @@ struct KubernetesSurvey: Sendable {
         }
     }
 
-    private mutating func readServices(_ changes: [RevertPlan.Change], _ layout: KubernetesLayout, _ client: Client) throws(Failure) {
+    private mutating func readServices(_ changes: [RevertPlan.Change], _ layout: KubernetesLayout, _ client: Client) throws(ToolError) {
         let services = try client.waiting { () async throws(ClientError) in try await client.entries(of: .prefix(layout.services)).entries }
         for service in services {
             for address in KubernetesObject.addresses(ofService: service.value) ?? [] { holders[address, default: []].append(service.key) }
@@ -77,7 +77,7 @@ struct KubernetesSurvey: Sendable {
         }
     }
 
-    private static func values(of keys: [Bytes], _ client: Client) throws(Failure) -> [Value] {
+    private static func values(of keys: [Bytes], _ client: Client) throws(ToolError) -> [Value] {
         try client.waiting { () async throws(ClientError) in
             var values: [Value] = []
             for first in stride(from: 0, to: keys.count, by: readsPerRequest) {

@@ -16,7 +16,7 @@ final class StorageClient {
     private var avoidedUntil: [Instant]
     private var turn = 0
     private var signIn: Task<Void, any Error>?
-    private var abortion: Failure?
+    private var abortion: ToolError?
     /// The highest revision and Raft term in any response.
     private(set) var latest = StorageHeader()
 
@@ -50,13 +50,13 @@ final class StorageClient {
         let problems = channels.prefix(settings.common.endpoints.count).filter { $0.state != .ready }.map {
             "could not connect to \($0.authority): \($0.lastFailure.isEmpty ? "timed out" : $0.lastFailure)"
         }
-        guard channels.contains(where: { $0.state == .ready }) else { throw Failure(problems.joined(separator: "\n"), code: .noAnswer) }
+        guard channels.contains(where: { $0.state == .ready }) else { throw ToolError(problems.joined(separator: "\n"), code: .noAnswer) }
         for problem in problems { log.note(problem) }
         if let login = settings.login { try await authenticate(login) }
     }
 
     /// Fails all current and future calls.
-    func abort(_ failure: Failure) {
+    func abort(_ failure: ToolError) {
         abortion = abortion ?? failure
         close()
     }
@@ -85,7 +85,7 @@ final class StorageClient {
         return false
     }
 
-    /// Throws the `Status` of a refusal, or a `Failure`.
+    /// Throws the `Status` of a refusal, or a `ToolError`.
     private func call<Response: StorageResponse>(_ request: StorageRequest, renewsToken: Bool = true) async throws -> (
         response: Response, wasRepeated: Bool
     ) {
@@ -112,7 +112,7 @@ final class StorageClient {
             // A cluster that has never responded gets only the usual timeout.
             let (limit, option) = latest.revision == 0 ? (settings.common.timeout, "--timeout") : (settings.maxOutage, "--max-outage")
             if Loop.now - began >= limit {
-                abort(Failure("no response within \(limit.text) (\(option)): \(result.status)", code: .noAnswer))
+                abort(ToolError("no response within \(limit.text) (\(option)): \(result.status)", code: .noAnswer))
             }
             await BenchActor.sleep(until: Loop.now + pause)
             if let abortion { throw abortion }
@@ -121,7 +121,7 @@ final class StorageClient {
     }
 
     private func decode<Response: StorageResponse>(_ message: Bytes, from channel: Channel) throws -> Response {
-        guard let response = try? Response(decoding: message) else { throw Failure("malformed response from \(channel.authority)") }
+        guard let response = try? Response(decoding: message) else { throw ToolError("malformed response from \(channel.authority)") }
         latest = StorageHeader(revision: max(latest.revision, response.header.revision), term: max(latest.term, response.header.term))
         return response
     }

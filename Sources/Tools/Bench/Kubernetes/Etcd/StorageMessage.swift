@@ -33,7 +33,7 @@ struct StorageHeader: StorageMessage {
 }
 
 private func validRevision(_ number: UInt64) throws -> UInt64 {
-    guard number <= Int64.max else { throw Failure("negative revision") }
+    guard number <= Int64.max else { throw ToolError("negative revision") }
     return number
 }
 

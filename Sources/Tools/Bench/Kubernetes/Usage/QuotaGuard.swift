@@ -18,7 +18,7 @@ struct QuotaGuard {
                 if let used = metrics["etcd_mvcc_db_total_size_in_use_in_bytes"], let quota = metrics["etcd_server_quota_backend_bytes"],
                     quota > 0, used > 0.8 * quota
                 {
-                    throw Failure(
+                    throw ToolError(
                         "stopped early: \(endpoint) has used over 80 % of its quota", hint: "compact the store, or pass --compact-every")
                 }
             }

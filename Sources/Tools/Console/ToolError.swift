@@ -2,12 +2,12 @@ import Base
 import Glibc
 
 /// Why something could not be done, what to do about it, and what the program ends with.
-package struct Failure: Error, Equatable, CustomStringConvertible {
+package struct ToolError: Error, Equatable, CustomStringConvertible {
     package var message: String
     package var hint: String?
-    package var code: ExitCode
+    package var code: ExitStatus
 
-    package init(_ message: String, hint: String? = nil, code: ExitCode = .clusterError) {
+    package init(_ message: String, hint: String? = nil, code: ExitStatus = .clusterError) {
         self.message = message
         self.hint = hint
         self.code = code

@@ -1,7 +1,7 @@
 import Base
 
 /// Measured times and numbers, rounded for people.
-package enum Durations {
+package enum Rounded {
     /// Three significant digits and a unit: `0.42 ms`, `12.3 ms`, `1.20 s`.
     package static func text(_ interval: Interval) -> String {
         let ns = Double(interval.nanoseconds)
