@@ -41,10 +41,7 @@ package struct ConversionRecord: Sendable {
         try empty(files)
     }
 
-    /// `source` is given if etcd's files stay in place.
-    func finishDraft(claims: [String], of source: EtcdFolder?) throws {
-        try draft.write(claims + (source.map { ["fingerprint=\(try $0.fingerprint())"] } ?? []))
-    }
+    func finishDraft(claims: [String]) throws { try draft.write(claims) }
 
     func commit() throws { if isDraft { try draft.rename(to: marker) } }
 

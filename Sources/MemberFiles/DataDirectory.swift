@@ -13,8 +13,8 @@ import Storage
 package struct DataDirectory: Sendable {
     package let survey: DirectorySurvey
     private let root: RealDirectory
-    package private(set) var layout: DirectoryLayout
-    package private(set) var files: RealDirectory
+    package let layout: DirectoryLayout
+    package let files: RealDirectory
     /// etcd's files have yet to be converted.
     package let needsConversion: Bool
     /// etcd, or its operator's scripts, may be pointed at this directory.
@@ -27,7 +27,7 @@ package struct DataDirectory: Sendable {
     /// The previous start had `--force-new-cluster`.
     package var forcedMarker: MarkerFile { Self.forcedMarker(in: path) }
     static func forcedMarker(in folder: String) -> MarkerFile { MarkerFile("forced-new-cluster", in: folder) }
-    /// The guard would keep the previous release out too, so it waits until the upgrade is finalized.
+    /// The guard would keep release 0.1.0 out too, so it waits until the upgrade is finalized.
     package var awaitsGuard: Bool { layout == .flat && isEtcds && !survey.guardRecord.exists }
 
     /// The folders that a copy of the directory spends time in, while it has a listing of the member's files.
@@ -122,22 +122,8 @@ package struct DataDirectory: Sendable {
 
     /// `claims` are what this member tells its peers from now on.
     package func commitConversion(claims: [String]) throws {
-        try record.finishDraft(claims: claims, of: layout == .flat ? survey.etcd : nil)
-        if layout == .flat { try record.commit() } else { try installGuard() }
-    }
-
-    /// Moves a member without data to the layout that the previous release reads. `identity` is nil before a conversion.
-    package mutating func flatten(as identity: Identity?) throws {
-        guard layout == .nested, !survey.etcdGuard.path.isFolder else { return }
-        let old = self
-        (layout, files) = (.flat, root)
-        if old.forcedMarker.exists { try forcedMarker.write() }
-        if let identity { _ = try Storage.make(identity, in: files, salt: .random(in: 1 ... .max)) }
-        try old.record.discard(old.files)
-        try old.forcedMarker.remove()
-        try MarkerFile(StartRecord.fileName, in: old.path).remove()
-        try survey.path(of: .nested).remove()
-        try survey.etcdGuard.member.remove()
+        try record.finishDraft(claims: claims)
+        try installGuard()
     }
 }
 

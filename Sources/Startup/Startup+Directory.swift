@@ -96,15 +96,9 @@ extension Startup {
         }
     }
 
-    /// Records the cluster that a blank member has found, in the layout that suits that cluster.
-    func settle(as identity: Identity, among peers: [Hello], in directory: inout DataDirectory) async throws(StartFailure) -> Recovered? {
-        if directory.layout == .nested {
-            try StartFailure.catching {
-                if DirectoryLayout(joining: identity.cluster, among: peers) == .flat { try directory.flatten(as: identity) }
-                if directory.layout == .nested { try directory.installGuard() }
-            }
-            if directory.layout == .flat { return try await recover(directory.files) }
-        }
+    /// Records the cluster that a blank member has found.
+    func settle(as identity: Identity, in directory: DataDirectory) async throws(StartFailure) -> Recovered? {
+        if directory.layout == .nested { try StartFailure.catching { try directory.installGuard() } }
         return try await rewrite(identity, in: directory.files)
     }
 

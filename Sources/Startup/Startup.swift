@@ -95,8 +95,8 @@ public actor Startup {
     }
 
     private func perform(_ work: StartWork, for starter: StartRunner) async throws(StartFailure) -> WorkResult {
-        var directory = if let open = self.directory { open } else { try await openDirectory() }
-        defer { self.directory = directory }
+        let directory = if let open = self.directory { open } else { try await openDirectory() }
+        self.directory = directory
         switch work {
         case .open(let reply): return reply(try await offLoop(directory.facts))
         case .checkFirstFlags(let name, let reply): return reply(try options.checkFirstAddress(of: name))
@@ -132,7 +132,7 @@ public actor Startup {
             }
         case .emptyLog(let reply): return reply(keep(try await emptyLog(in: directory.files)))
         case .rewrite(let identity, let reply): return reply(keep(try await rewrite(identity, in: directory.files)))
-        case .settle(let identity, let peers, let reply): return reply(keep(try await settle(as: identity, among: peers, in: &directory)))
+        case .settle(let identity, let reply): return reply(keep(try await settle(as: identity, in: directory)))
         case .restore(let identity, let request, let reply):
             let record = try await restoreArchive(as: identity, for: request, in: directory)
             return reply((keep(try await recover(directory.files)), record))
@@ -141,7 +141,7 @@ public actor Startup {
         case .digestEtcd(let reply): return reply(try await etcd.restoreClaim())
         case .convert(let plan, let reply): return reply(try await etcd.convert(by: plan, into: directory))
         case .survey(let sources, let header, let reply): return reply(await survey(sources, header))
-        case .download(let plan, let reply): return reply(try await download(by: plan, into: &directory))
+        case .download(let plan, let reply): return reply(try await download(by: plan, into: directory))
         case .refuseEtcd(let endpoints, let reply): return reply(try await refuseEtcd(among: endpoints))
         }
     }

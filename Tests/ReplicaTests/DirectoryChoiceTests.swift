@@ -6,10 +6,8 @@ import Testing
 
 @Suite("Choosing a directory's store, its layout, and when to give it up")
 struct DirectoryChoiceTests {
-    private func hello(
-        from: MemberID, in cluster: ClusterID, _ flag: WritableKeyPath<HelloFeatures, Bool>? = nil, level: FeatureLevel = .newest
-    ) -> Hello {
-        var hello = Hello(cluster: cluster, from: from, to: 1, name: "", address: "", configuration: nil, version: "", featureLevel: level)
+    private func hello(from: MemberID, in cluster: ClusterID, _ flag: WritableKeyPath<HelloFeatures, Bool>? = nil) -> Hello {
+        var hello = Hello(cluster: cluster, from: from, to: 1, name: "", address: "", configuration: nil, version: "")
         if let flag { hello.features[keyPath: flag] = true }
         return hello
     }
@@ -26,15 +24,6 @@ struct DirectoryChoiceTests {
                 #expect(found.verdict != .empty || etcd == .absent && !found.hasGuard)
             }
         }
-    }
-
-    @Test("A new member can roll back for as long as its peers can")
-    func layout() {
-        let (open, final) = (hello(from: 2, in: 5), hello(from: 3, in: 5, \.hasFinalLayout))
-        #expect(DirectoryLayout(joining: 5, among: [hello(from: 2, in: 0), hello(from: 3, in: 6, level: .reservations)]) == .nested)
-        #expect(DirectoryLayout(joining: 5, among: [hello(from: 2, in: 0, level: .reservations)]) == .flat)
-        #expect(DirectoryLayout(joining: 5, among: [open]) == .flat)
-        #expect(DirectoryLayout(joining: 5, among: [open, final]) == .nested)
     }
 
     @Test("Only a quorum in one restored cluster replaces a cluster")

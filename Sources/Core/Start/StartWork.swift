@@ -35,8 +35,8 @@ public enum StartWork: Sendable {
     case recover(loadsStore: Bool, WorkReply<Result<LogSummary?, RecoveryFailure>>)
     case emptyLog(WorkReply<LogSummary?>)
     case rewrite(Identity, WorkReply<LogSummary?>)
-    /// Record the cluster that was found, in the layout that suits these peers.
-    case settle(Identity, among: [Hello], WorkReply<LogSummary?>)
+    /// Record the cluster that was found.
+    case settle(Identity, WorkReply<LogSummary?>)
     /// The other founders are voters from the start, so the restored cluster serves nothing unless a majority is still empty.
     case restore(Identity, RestoreRequest, WorkReply<(log: LogSummary?, saved: StartRecord)>)
     /// See `ForcedCluster`. It must not act unless the record is saved.

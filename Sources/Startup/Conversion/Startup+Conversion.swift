@@ -41,12 +41,9 @@ extension Startup {
     }
 
     /// False if the source stops sending.
-    func download(by plan: DownloadPlan, into directory: inout DataDirectory) async throws(StartFailure) -> Bool {
+    func download(by plan: DownloadPlan, into directory: DataDirectory) async throws(StartFailure) -> Bool {
         let identity = plan.identity
-        try StartFailure.catching {
-            if DirectoryLayout(joining: identity.cluster, among: plan.peers) == .flat { try directory.flatten(as: nil) }
-            try directory.record.begin(in: directory.files)
-        }
+        try StartFailure.catching { try directory.record.begin(in: directory.files) }
         if let (base, state) = plan.snapshot {
             let snapshot = try StartFailure.catching { try FirstSnapshot(of: identity, at: base, state, in: directory.files) }
             let header = Header(cluster: identity.cluster, from: identity.member, to: 0)

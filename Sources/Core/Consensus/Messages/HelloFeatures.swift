@@ -59,7 +59,7 @@ public struct HelloFeatures: Equatable, Sendable {
     public var restore: RestoreClaim?
     /// Its cluster began with restored data.
     public var isRestored = false
-    /// It cannot roll back to a release that knows only the flat directory layout.
+    /// A newcomer of 0.5.0 takes the flat directory layout unless a member says this.
     public var hasFinalLayout = false
     public var record: StartRecord?
     /// Its cluster has yet to find out whether another has replaced it.

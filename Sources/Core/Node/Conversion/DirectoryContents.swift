@@ -1,19 +1,9 @@
-public import Base
-public import Consensus
-
 /// Where a member's files are in its data directory (docs/internals/disk-format.md).
 public enum DirectoryLayout: Sendable {
     /// In the directory itself.
     case flat
     /// In `member/swiftwater`, so that an operator's commands on etcd's folder apply to them.
     case nested
-
-    /// For a new member under etcd's name. It must be able to roll back for as long as its peers can.
-    public init(joining cluster: ClusterID, among peers: [Hello]) {
-        let members = peers.filter { $0.cluster == cluster }
-        let mayRollBack = !members.isEmpty || peers.contains { $0.cluster == 0 && $0.featureLevel < .guardedDirectories }
-        self = mayRollBack && !members.contains(where: \.features.hasFinalLayout) ? .flat : .nested
-    }
 }
 
 /// Chooses among the stores that a data directory may hold. The daemon and every tool go by this verdict.

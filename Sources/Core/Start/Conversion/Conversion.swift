@@ -149,7 +149,7 @@ struct Conversion: Sendable {
         let identity = Identity(
             member: own, name: plainHello.name, cluster: etcd.cluster, configuration: Configuration(members: []).encode())
         let plan = DownloadPlan(
-            identity: identity, source: source, snapshot: configuration[own] == nil ? nil : (base, state), peers: fellows.map(\.hello),
+            identity: identity, source: source, snapshot: configuration[own] == nil ? nil : (base, state),
             claims: claims)
         let reply = WorkReply<Bool> { start, isComplete in
             guard !isComplete else { return start.finishConversion() }

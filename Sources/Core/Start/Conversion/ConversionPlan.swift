@@ -57,7 +57,5 @@ public struct DownloadPlan: Sendable {
     public let source: Source
     /// Nil for a member that the cluster has only reserved a place for. It begins empty.
     public let snapshot: (base: LogPosition, state: HardState)?
-    /// Those of the converted cluster decide on the directory's layout.
-    public let peers: [Hello]
     public let claims: HelloFeatures
 }

@@ -72,7 +72,7 @@ extension Start {
         if earlier.isEmpty, settings.isAutomatic { record.lineage.begin(atMs: wallMs) }
         for known in earlier.compactMap(\.features.record) { record.lineage.merge(known.lineage) }
         directory.record = record
-        agenda = [.settle(identity, among: peers, .recovered)] + (record.lineage == Lineage() ? [] : [.save(record, .done)])
+        agenda = [.settle(identity, .recovered)] + (record.lineage == Lineage() ? [] : [.save(record, .done)])
         // A member with a leader asks nobody, so after a crash it might never learn its ancestry. Settling may move the record's file.
         if !record.lineage.ancestors.isEmpty { agenda.insert(.save(record, .done), at: 0) }
     }

@@ -144,7 +144,9 @@ public final class Cluster {
     private func health(given status: Wire.Status) -> ClusterHealth {
         var check = engine.node.healthCheck(at: loop.now)
         check.addServerFacts(from: status)
-        for name in engine.starter.start.displaced where check.problems[name] == .notServing { check.problems[name] = .unreachable }
+        if !check.problems.isEmpty {
+            for name in engine.starter.start.displaced where check.problems[name] == .notServing { check.problems[name] = .unreachable }
+        }
         // The remedy is shown apart from the verdict.
         check.whyNotReady = status.obstacle.isEmpty ? whyNotReady : status.diagnosis?.explanation
         if !knowsUsers() { check.servesLocalReads = false }

@@ -52,7 +52,7 @@ extension Fleet {
             var remains = try Remains(member.disk, limits: limits)
             try remains?.emptyLog()
             return reply(member.keep(try recover(member)))
-        case .rewrite(let identity, let reply), .settle(let identity, _, let reply):
+        case .rewrite(let identity, let reply), .settle(let identity, let reply):
             let rewritten = try member.recovered.map {
                 try Storage.rewrite($0, in: member.disk, limits: limits) { $0.write(token: 1, identity: identity) }
             }

@@ -47,7 +47,7 @@ extension World {
         case .create:
             // A blank disk under a name that has voted: whoever answers must keep it out. Then the operator gives it up.
             later(.milliseconds(50), on: member) { self.stayOut(member, "its disk is blank: the others know it under an id that it lost") }
-        case .settle(let identity, _, _):
+        case .settle(let identity, _):
             guard admits(identity, on: member) else { return }
             if plan.groups.contains(.process) { fate = member.dice.next(below: 16) }
         default: break
