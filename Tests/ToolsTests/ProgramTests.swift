@@ -89,7 +89,7 @@ struct ProgramTests {
 
 extension Program {
     /// Whether the words are understood, without doing what they ask for.
-    fileprivate func run(quietly words: [String]) throws(UsageError) -> ExitStatus {
+    fileprivate func run(quietly words: [String]) throws(UsageError) -> ToolExit {
         switch try task(words.map { Bytes(utf8: $0) }) {
         case .one(.help(let name), _): _ = try help(about: name)
         default: break

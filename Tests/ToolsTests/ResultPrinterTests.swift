@@ -9,7 +9,7 @@ import Testing
 struct ResultPrinterTests {
     private let get = Operation.get(key: "k")
 
-    private func text(_ style: Style, _ result: OperationResult, _ operation: Operation) -> (String, String, ExitStatus) {
+    private func text(_ style: Style, _ result: OperationResult, _ operation: Operation) -> (String, String, ToolExit) {
         let printed = ResultPrinter(style).printed(result, of: operation, revision: 7)
         return (String(decoding: printed.output, as: UTF8.self), printed.errors, printed.code)
     }

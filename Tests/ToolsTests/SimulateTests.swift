@@ -20,7 +20,7 @@ struct SimulateTests {
 
     private func recipe(of words: String) throws -> Recipe { try settings(words).recipe(of: 1) }
 
-    private func run(_ words: String) throws -> (lines: [String], code: ExitStatus) {
+    private func run(_ words: String) throws -> (lines: [String], code: ToolExit) {
         let printed = try Simulate(settings: try settings(words), progress: { _ in }).run()
         let text = String(decoding: printed.output, as: UTF8.self)
         return (text.split(separator: "\n", omittingEmptySubsequences: false).dropLast().map(String.init), printed.code)

@@ -23,7 +23,7 @@ struct BenchReport: Sendable {
     }
 
     func printed(_ format: OutputFormat) -> Printed {
-        let code = statistics.succeeded > 0 ? ExitStatus.done : .clusterError
+        let code = statistics.succeeded > 0 ? ToolExit.done : .clusterError
         return format == .json ? Printed(line: json.text, code: code) : Printed(lines: lines, code: code)
     }
 

@@ -117,7 +117,7 @@ extension Runner {
         }
     }
 
-    private func failed(_ message: String, code: ExitStatus = .clusterError) -> Printed {
+    private func failed(_ message: String, code: ToolExit = .clusterError) -> Printed {
         Printed(errors: style == .json ? JSONText.of([("error", message)]).text + "\n" : message + "\n", code: code)
     }
 

@@ -10,12 +10,12 @@ package struct LossGuard: ParsableArguments, Sendable {
     package init() {}
 
     /// Call this before the first write. `loss` says what would be lost, and `remedy` how to avoid it.
-    package func check(_ loss: String, remedy: String? = nil, code: ExitStatus = .clusterError) throws(ToolError) {
+    package func check(_ loss: String, remedy: String? = nil, code: ToolExit = .clusterError) throws(ToolError) {
         if !acceptLoss { throw Self.refusal(loss, remedy: remedy, code: code) }
     }
 
     /// The failure that `check` throws, for a command that must undo something first.
-    package static func refusal(_ loss: String, remedy: String? = nil, code: ExitStatus = .clusterError) -> ToolError {
+    package static func refusal(_ loss: String, remedy: String? = nil, code: ToolExit = .clusterError) -> ToolError {
         let advice = remedy.map { "\($0), or pass --accept-loss" } ?? "to go on anyway, pass --accept-loss"
         return ToolError(loss, hint: advice, code: code)
     }

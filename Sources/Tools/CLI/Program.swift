@@ -24,7 +24,7 @@ package struct Program: Sendable {
 
     /// `words` are the program's arguments without its own name, byte for byte. To be called on the program's first
     /// thread, which it keeps.
-    package func run(_ words: [Bytes]) -> ExitStatus {
+    package func run(_ words: [Bytes]) -> ToolExit {
         // Looked for first, so that a usage error is JSON too.
         let options = words.prefix { $0 != "--" }.flatMap {
             $0.hasPrefix("-") ? $0.keyword.split(separator: "=").map(String.init) : [$0.keyword]

@@ -174,7 +174,7 @@ package struct Runner: Sendable {
 
     /// An error, and the exit code that stands for it.
     package func printed(_ error: ClientError) -> Printed {
-        let code: ExitStatus
+        let code: ToolExit
         switch error.kind {
         case .rejected, .sessionExpired, .badAnswer, .noSuchMember, .sameName: code = .clusterError
         case .noAnswer, .outcomeUnknown, .cancelled: code = .noAnswer

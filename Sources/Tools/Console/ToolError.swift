@@ -5,9 +5,9 @@ import Glibc
 package struct ToolError: Error, Equatable, CustomStringConvertible {
     package var message: String
     package var hint: String?
-    package var code: ExitStatus
+    package var code: ToolExit
 
-    package init(_ message: String, hint: String? = nil, code: ExitStatus = .clusterError) {
+    package init(_ message: String, hint: String? = nil, code: ToolExit = .clusterError) {
         self.message = message
         self.hint = hint
         self.code = code

@@ -25,7 +25,7 @@ struct SimulateReport: Sendable {
     var failure: SeedOutcome? { totals.failure }
 
     func printed() -> Printed {
-        let code = failure == nil ? ExitStatus.done : .seedFailed
+        let code = failure == nil ? ToolExit.done : .seedFailed
         if settings.format == .json { return Printed(line: json.text, code: code) }
         var printed = Printed(lines: lines, code: code)
         printed.errors = speed

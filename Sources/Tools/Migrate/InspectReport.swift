@@ -31,7 +31,7 @@ struct InspectReport {
 
     private var isIntact: Bool { failures.isEmpty && lostThrough == nil }
 
-    private var code: ExitStatus {
+    private var code: ToolExit {
         let isDisk = failures.contains { if case .disk = $0 { true } else { false } }
         return isDisk ? .diskError : isIntact ? .done : .damaged
     }

@@ -25,6 +25,6 @@ extension StoreLocation {
 
 extension ToolError {
     init(_ failure: StartFailure) {
-        self.init(failure.description, code: ExitStatus(rawValue: failure.exitCode))
+        self.init(failure.description, code: ToolExit(rawValue: failure.exitCode))
     }
 }

@@ -48,7 +48,7 @@ struct HealthReport {
     var isUp: Bool { verdict.level == .healthy || verdict.level == .degraded }
 
     /// Of the command `health`.
-    var exitCode: ExitStatus {
+    var exitCode: ToolExit {
         if isUp, !hasRival { return .done }
         return reports.allSatisfy { $0.presence == .unreachable } ? .noAnswer : .clusterError
     }

@@ -79,7 +79,7 @@ extension Runner {
             }
             return await group.reduce(into: []) { $0.append($1) }.sorted { $0.endpoint < $1.endpoint }
         }
-        let code = !results.isEmpty && results.allSatisfy { $0.problem == nil } ? ExitStatus.done : .unhealthyEndpoint
+        let code = !results.isEmpty && results.allSatisfy { $0.problem == nil } ? ToolExit.done : .unhealthyEndpoint
         guard style == .json else {
             let healthy = results.filter { $0.problem == nil }.map { "\($0.endpoint) is healthy: took = \($0.took)" }
             var printed = Printed(lines: healthy, code: code)

@@ -18,7 +18,7 @@ package struct ClusterPrinter: Sendable {
     /// A row for each member: what it says of itself, or why it says nothing.
     func status(_ reports: [MemberReport], signInFailure: ClientError? = nil) -> Printed {
         let health = HealthReport(reports, signInFailure: signInFailure)
-        let code: ExitStatus = reports.contains(where: \.hasAnswered) ? .done : signInFailure == nil ? .noAnswer : health.exitCode
+        let code: ToolExit = reports.contains(where: \.hasAnswered) ? .done : signInFailure == nil ? .noAnswer : health.exitCode
         let upgrade = UpgradeState(reports.compactMap(\.status))
         guard style != .json else {
             var fields: [(String, any JSONValue)] = [

@@ -34,7 +34,7 @@ struct Prompt: Sendable {
     }
 
     /// Until Ctrl-D or `exit`. On a terminal it ends with 0; a script stops at its first failure, and ends with the highest exit code.
-    func run() -> ExitStatus {
+    func run() -> ToolExit {
         guard isatty(STDIN_FILENO) == 1, isatty(STDOUT_FILENO) == 1 else {
             // A status names the other members, so the script outlives the one it was given. Each command reports its own failure.
             _ = blocking { try? await client.status(timeout: min(Self.greetingTimeout, client.options.timeout)) }
@@ -85,8 +85,8 @@ struct Prompt: Sendable {
 
     func converse(
         _ source: some LineSource, isTerminal: Bool, remember: (String, _ isUnderstood: Bool) -> Void = { _, _ in }
-    ) -> ExitStatus {
-        var worst = ExitStatus.done
+    ) -> ToolExit {
+        var worst = ToolExit.done
         var reader = CommandReader(source)
         // Somebody who types is at a prompt, even if the output goes to a pipe.
         let isScript = isatty(STDIN_FILENO) != 1
@@ -165,7 +165,7 @@ struct Prompt: Sendable {
         var isRefusal: Bool { if case .show(let printed) = self { printed.code != .done } else { false } }
 
         /// A missing key is an answer, not a failure.
-        func hasFailed(with code: ExitStatus) -> Bool {
+        func hasFailed(with code: ToolExit) -> Bool {
             if case .ask(let request) = self, request.reportsMissingKeys, code == .noSuchKey { return false }
             return code != .done
         }

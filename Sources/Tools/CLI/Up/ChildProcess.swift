@@ -20,10 +20,10 @@ package final class ChildProcess: Sendable {
         }
 
         /// As a shell reports it.
-        var exitCode: ExitStatus {
+        var exitCode: ToolExit {
             switch self {
-            case .exited(let code): ExitStatus(rawValue: code)
-            case .killed(let signal): ExitStatus(rawValue: 128 + signal)
+            case .exited(let code): ToolExit(rawValue: code)
+            case .killed(let signal): ToolExit(rawValue: 128 + signal)
             }
         }
 

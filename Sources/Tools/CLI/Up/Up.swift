@@ -38,7 +38,7 @@ package struct Up: Sendable {
     }
 
     /// Runs until Ctrl-C, or until no member is left.
-    func run() async -> ExitStatus {
+    func run() async -> ToolExit {
         do {
             let lock = try DirectoryLock(plan.directory)
             defer { lock.release() }
@@ -50,7 +50,7 @@ package struct Up: Sendable {
         }
     }
 
-    private func run(isNew: Bool, token: String?, _ credentials: CredentialStore?) async -> ExitStatus {
+    private func run(isNew: Bool, token: String?, _ credentials: CredentialStore?) async -> ToolExit {
         let (events, feed) = AsyncStream.makeStream(of: Event.self)
         let interrupts = Interrupts([SIGINT, SIGTERM, SIGHUP]) { feed.yield(.signal($0)) }
         defer { interrupts.end() }
@@ -94,7 +94,7 @@ package struct Up: Sendable {
         var running: [String: ChildProcess] = [:]
         var hasLeader = false
         var isStopping = false
-        var code = ExitStatus.done
+        var code = ToolExit.done
         /// What ends on somebody's order, and who waits for it.
         var ordered: [String: [(UpOrder.Verb, Answer)]] = [:]
         /// What was stopped on an order, and can be restarted on one.
@@ -105,7 +105,7 @@ package struct Up: Sendable {
 
     private func obey(
         _ events: AsyncStream<Event>, _ feed: AsyncStream<Event>.Continuation, _ members: inout Members, isNew: Bool
-    ) async -> ExitStatus {
+    ) async -> ToolExit {
         if members.running.isEmpty { return .clusterError }
         for await event in events {
             switch event {

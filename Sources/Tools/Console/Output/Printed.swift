@@ -4,21 +4,21 @@ import Base
 package struct Printed: Equatable, Sendable {
     package var output: [UInt8]
     package var errors: String
-    package var code: ExitStatus
+    package var code: ToolExit
 
-    package init(output: [UInt8] = [], errors: String = "", code: ExitStatus = .done) {
+    package init(output: [UInt8] = [], errors: String = "", code: ToolExit = .done) {
         (self.output, self.errors, self.code) = (output, errors, code)
     }
 }
 
 extension Printed {
     /// A line of text.
-    package init(line: String, code: ExitStatus = .done) {
+    package init(line: String, code: ToolExit = .done) {
         self.init(output: Array((line + "\n").utf8), code: code)
     }
 
     /// Lines of text.
-    package init(lines: [String], code: ExitStatus = .done) {
+    package init(lines: [String], code: ToolExit = .done) {
         self.init(output: lines.flatMap { Array($0.utf8) + [10] }, code: code)
     }
 

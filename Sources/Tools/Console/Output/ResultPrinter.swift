@@ -40,7 +40,7 @@ package struct ResultPrinter: Sendable {
 
     /// The answers of a transaction: one a line. A condition that does not hold is told beside them.
     package func printed(_ answer: TransactionAnswer, of transaction: Transaction) -> Printed {
-        let code: ExitStatus = answer.succeeded ? .done : .noSuchKey
+        let code: ToolExit = answer.succeeded ? .done : .noSuchKey
         guard style != .json else {
             var told = members(answer.results, of: transaction, succeeded: answer.succeeded)
             told.append(("revision", answer.revision))
@@ -142,7 +142,7 @@ package struct ResultPrinter: Sendable {
     private func shown(_ key: Bytes?) -> String { key.map { $0.utf8String ?? $0.description } ?? "" }
 
     /// At the prompt a missing key is an answer like any other; in a shell it is what `if` asks about.
-    private func code(_ result: OperationResult) -> ExitStatus {
+    private func code(_ result: OperationResult) -> ToolExit {
         switch result {
         case .value(nil, _, _, _, _), .deleted(nil): .noSuchKey
         default: .done

@@ -48,7 +48,7 @@ struct ArchiveAccess: ParsableArguments {
 
 extension ToolError {
     init(_ error: ArchiveError, at url: String) {
-        let code: ExitStatus =
+        let code: ToolExit =
             switch error.kind {
             case .usage: .usage
             case .damaged: .damaged

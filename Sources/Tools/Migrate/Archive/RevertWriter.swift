@@ -150,7 +150,7 @@ extension ToolError {
         var error = cause
         // Other keys may have been written, so the message must not claim that nothing changed.
         error.isWrite = false
-        let code: ExitStatus = if case .rejected = error.kind { .clusterError } else { .noAnswer }
+        let code: ToolExit = if case .rejected = error.kind { .clusterError } else { .noAnswer }
         self.init("cannot write \(Quoting.word(key)): \(error)", code: code)
     }
 }
