@@ -41,7 +41,6 @@ public struct Progress: Sendable {
     /// The least time in which it has acknowledged entries: its round trip and one sync, without any queue.
     var quickestAnswer: Interval?
     var entriesSentAt = Instant.zero
-    /// Nil from a member of an older version.
     var speed: Speed?
     var speedHeardAt = Instant.zero
     var suspicion: Suspicion?
@@ -59,7 +58,7 @@ public struct Progress: Sendable {
     var steadySince: Instant?
     /// A commit index that it has to reach next, and when that was the leader's.
     var owed: (index: Index, since: Instant) = (0, .zero)
-    /// Its wall clock minus the leader's, and the time of its newest entry. Nil from a member of an older version.
+    /// Its wall clock minus the leader's, and the time of its newest entry.
     var clocks: (offsetMs: Int64, logMs: UInt64)?
     /// Since when it says that it replays its log.
     var replayingSince: Instant?

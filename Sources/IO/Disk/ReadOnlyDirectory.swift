@@ -1,4 +1,5 @@
 import Base
+import Files
 import Glibc
 import LogFormat
 import Storage
@@ -51,24 +52,6 @@ extension RealDirectory {
     }
 
     static func names(_ descriptor: DiskExecutor.Descriptor) throws(DiskError) -> [String] {
-        // A description of its own: reading through the shared one would move its position.
-        let number = openat(descriptor.number, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard number >= 0 else { throw DiskError(errno, from: "open", nil) }
-        guard let stream = fdopendir(number) else {
-            close(number)
-            throw DiskError(errno, from: "fdopendir", nil)
-        }
-        defer { closedir(stream) }
-        var found: [String] = []
-        while true {
-            errno = 0
-            guard let record = readdir(stream) else { break }
-            let name = withUnsafePointer(to: &record.pointee.d_name) {
-                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            found.append(name)
-        }
-        guard errno == 0 else { throw DiskError(errno, from: "readdir", nil) }
-        return found
+        do { return try Folder.names(in: ".", from: descriptor.number) } catch { throw DiskError(error.code, from: error.call, nil) }
     }
 }

@@ -2,9 +2,16 @@ import Glibc
 
 /// FileManager takes a failed `readdir` for the end of the listing, creates folders with mode 777 first, and syncs none.
 package enum Folder {
-    /// In no order, and without `.` and `..`.
-    package static func names(in path: String, where isWanted: (String) -> Bool = { _ in true }) throws(FileError) -> [String] {
-        guard let listing = opendir(path) else { throw FileError(call: "open", path: path) }
+    /// In no order, and without `.` and `..`. A relative path starts at the open folder `base`.
+    package static func names(
+        in path: String, from base: Int32 = AT_FDCWD, where isWanted: (String) -> Bool = { _ in true }
+    ) throws(FileError) -> [String] {
+        let descriptor = openat(base, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw FileError(call: "open", path: path) }
+        guard let listing = fdopendir(descriptor) else {
+            defer { close(descriptor) }
+            throw FileError(call: "open", path: path)
+        }
         defer { closedir(listing) }
         var names: [String] = []
         while true {

@@ -131,8 +131,7 @@ public struct AppendEntriesReply: Sendable, Equatable {
     public var lastLogIndex: Index
     /// `AppendEntries.round`, returned.
     public var round: UInt64
-    /// For how long the follower votes for nobody since it heard the newest request. Zero from one of an older version, whose
-    /// promise is not known.
+    /// For how long the follower votes for nobody since it heard the newest request.
     public var silence: Interval
     /// Whether the follower's disk has no room for commands.
     public var isDiskFull: Bool
@@ -145,9 +144,8 @@ public struct AppendEntriesReply: Sendable, Equatable {
     /// See `Input.isShortOfMemory`.
     public var isShortOfMemory: Bool
     public var backpressure: Backpressure?
-    /// Nil from a member of an older version.
     public var speed: Speed?
-    /// Sent twice a second, and never by a member of an older version.
+    /// Sent twice a second.
     public var clocks: ClockReading?
 
     public init(

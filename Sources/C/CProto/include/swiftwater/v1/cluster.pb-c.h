@@ -1337,7 +1337,7 @@ struct  Swiftwater__V1__PrefixQuota
    */
   protobuf_c_boolean each;
   /*
-   * Requests a second at each member; 0 for no limit. From feature level 21: earlier releases ignore it.
+   * Requests a second at each member; 0 for no limit. It needs feature level 21.
    */
   uint64_t requests;
   Swiftwater__V1__PrefixQuota__SizeCase size_case;

@@ -898,7 +898,7 @@ struct  Swiftwater__V1__WatchResponse
    */
   uint64_t compacted_revision;
   /*
-   * In every message; 0 if unknown, as from older members. It changes when the store is wiped, restored, forced or rebuilt. Revisions of
+   * In every message. It changes when the store is wiped, restored, forced or rebuilt. Revisions of
    * different clusters are unrelated, so a client that sees another ID must read the keys again.
    */
   uint64_t cluster_id;

@@ -336,7 +336,7 @@ struct  Swiftwater__V1__AppendEntriesRequest
    */
   uint64_t lost_through;
   /*
-   * The term of that entry. 0, from an older version: the leader's own.
+   * The term of that entry.
    */
   uint64_t lost_term;
   /*
@@ -425,7 +425,7 @@ struct  Swiftwater__V1__AppendEntriesResponse
    */
   uint64_t round;
   /*
-   * How long the follower votes for nobody since it heard that request. 0 from an older version: it is not known.
+   * How long the follower votes for nobody since it heard that request.
    */
   uint64_t silence_ms;
   /*
@@ -470,7 +470,7 @@ struct  Swiftwater__V1__AppendEntriesResponse
    */
   protobuf_c_boolean spares_recent_history;
   /*
-   * Sent twice a second. Not sent by an older version.
+   * Sent twice a second.
    */
   Swiftwater__V1__ClockReading *clocks;
   Swiftwater__V1__AppendEntriesResponse__MeasuredCase measured_case;
