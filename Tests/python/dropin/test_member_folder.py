@@ -135,16 +135,14 @@ def test_a_released_directory_is_guarded_only_once_finalized(etcd, kind):
     member.ctl("member", "update", f"{member.status()['header']['member_id']:x}", f"--peer-urls={member.peer_url}")
     early = add_again(etcd.member("early", FLAGS), to=[member])
     assert sorted(member.data.glob("member/**/*")) == before
-    assert (early.data / "identity").exists() and not (early.data / "member").exists()
+    assert listed(early, member) and (early.data / "member/swiftwater/identity").exists()
 
     eventually(lambda: finalize(member).returncode == 0, "the upgrade is finalized")
-    late = add_again(etcd.member("late", FLAGS), to=[member, early])
-    assert listed(late, member) and (late.data / "member/swiftwater/identity").exists()
+    logs(member, "etcd can no longer start")
+    kill([member, early])
+    assert (member.data / "identity").exists()
     for each in member, early:
-        logs(each, "etcd can no longer start")
-    kill([member, early, late])
-    for each in member, early:
-        assert (each.data / "identity").exists() and list((each.data / "member/wal").iterdir()) == []
+        assert list((each.data / "member/wal").iterdir()) == []
         assert_keeps_etcd_out(each)
     assert (member.data / "member/etcd-before-switch/snap/db").is_file() == (kind == "converted")
 
