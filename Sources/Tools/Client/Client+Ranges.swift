@@ -63,7 +63,7 @@ extension Client {
             decode: { span in
                 let page = try codec.decodeRangeResponse(span)
                 if page.revision > 0 { head.revision = page.revision }
-                head.cluster = page.cluster
+                if page.cluster != 0 { head.cluster = page.cluster }
                 return page.entries
             }, body)
         return head

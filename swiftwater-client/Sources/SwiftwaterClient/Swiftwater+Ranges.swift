@@ -41,7 +41,8 @@ extension Swiftwater {
         try await telemetry.measure(RPC.range.descriptor) {
             try await retrying(Retry(options)) { attempt in
                 try await attempt.stream(RPC.range, rest.withLock { $0 }) { page in
-                    try cluster.withLock { try $0.confirm(page.clusterID) }
+                    // Only the first message of a stream has the ID.
+                    if page.clusterID != 0 { try cluster.withLock { try $0.confirm(page.clusterID) } }
                     rest.withLock { rest in
                         if rest.atRevision == 0 { rest.atRevision = page.revision }
                         if let last = page.entries.last { rest.startAfter = last.key }
