@@ -90,7 +90,7 @@ struct Evidence: Sendable {
     /// The members of other clusters.
     var strangers: [PeerAnswer] { roster.answers.filter { $0.cluster != 0 && $0.cluster != cluster } }
     /// The strangers that have this cluster's owner.
-    var rivals: [PeerAnswer] { strangers.filter(hasSameOwner) }
+    var rivals: [PeerAnswer] { strangers.filter { hasSameOwner($0) } }
     /// The rivals, and those that are busy and tell only their ancestry.
     var witnesses: [PeerAnswer] { rivals + roster.busyAnswers.filter { $0.cluster != cluster && hasSameOwner($0) } }
 

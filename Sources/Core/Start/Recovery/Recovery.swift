@@ -118,7 +118,7 @@ struct Recovery {
     /// Beside a rival that serves too, the operator chooses.
     private var invitations: [Remedy] {
         let lineage = evidence.record.lineage
-        let relatives = evidence.rivals.filter(evidence.isRelative)
+        let relatives = evidence.rivals.filter { evidence.isRelative($0) }
         let rivals = relatives.isEmpty ? evidence.rivals.filter { !evidence.isBystander($0) } : relatives
         guard let rival = rivals.first(where: \.isLed) ?? rivals.first else {
             guard evidence.awaitsFollowers, let parent = lineage.ancestors.first?.cluster else { return [] }

@@ -15,7 +15,7 @@ struct Fork {
 // How other clusters are related to this one, in every bootstrap mode.
 extension Evidence {
     var forks: [Fork] {
-        var found = witnesses.flatMap(forks)
+        var found = witnesses.flatMap { forks(shownBy: $0) }
         for archived in archive.relatives?.descendants ?? [] {
             guard let forkMs = archived.lineage.forkMs(from: cluster) else { continue }
             found.append(Fork(cluster: archived.cluster, forkMs: forkMs, hasWrites: archived.lineage.hasWrites(since: forkMs)))
