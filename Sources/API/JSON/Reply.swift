@@ -35,7 +35,7 @@ struct Reply: Error {
         let failure = Failure(code, status.message, notApplied: trailers[Metadata.notAppliedName] == "1", reason: status.reason)
         switch style {
         case .etcd(let method): self = .etcdError(status, inStream: method.answersInStream)
-        case .native: self = .refusal(failure)
+        case .native: self = .refusal(failure, isSessionExpired: trailers[Metadata.sessionExpiredName] == "1")
         // This API has 400 for everything that the caller should not have asked.
         case .lists: self = Reply.text(failure.httpStatus == 409 ? 400 : failure.httpStatus, failure.message).retriable
         }
@@ -49,9 +49,12 @@ struct Reply: Error {
     static func json(_ status: Int, _ object: JSONObject) -> Reply { Reply(status, contentType: jsonType, body: object.json.text) }
 
     /// A refusal in the words of `/v1`.
-    static func refusal(_ failure: Failure, diagnosis: Diagnosis? = nil) -> Reply {
+    static func refusal(_ failure: Failure, diagnosis: Diagnosis? = nil, isSessionExpired: Bool = false) -> Reply {
         let code = Status(failure).code
-        let body: JSONObject = ["code": code.name, "message": failure.message, "not_applied": failure.notApplied, "diagnosis": diagnosis]
+        let body: JSONObject = [
+            "code": code.name, "message": failure.message, "not_applied": failure.notApplied, "reason": failure.reason.wireName,
+            "session_expired": isSessionExpired ? true : nil, "diagnosis": diagnosis,
+        ]
         var reply = json(failure.httpStatus, body)
         reply.cause = code
         return reply.status == 401 ? reply.setting("WWW-Authenticate", "Bearer") : reply.retriable

@@ -49,7 +49,11 @@ struct Routes {
     }
 
     private mutating func addKeys() {
-        for name in OperationName.allCases { add("POST", "/v1/kv/\(name.rawValue)") { KVAPI.answer(name, $0, $1) } }
+        for name in OperationName.allCases {
+            add("POST", name.path, within: name == .deleteRange ? GatewayLimits.bulkPatience : GatewayLimits.patience) {
+                KVAPI.answer(name, $0, $1)
+            }
+        }
         add("POST", "/v1/kv/range", RangeAPI.answer)
         add("POST", "/v1/kv/usage", within: GatewayLimits.bulkPatience, BrowseAPI.usage)
         add("POST", "/v1/kv/search", within: GatewayLimits.bulkPatience, BrowseAPI.search)

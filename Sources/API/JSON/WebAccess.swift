@@ -31,8 +31,9 @@ public struct WebAccess: Sendable {
     /// After DNS rebinding, a page's POST has an `Origin`, but its GET has none. All of etcd's routes that touch keys take POST.
     func checksHost(of path: String, isProbe: Bool, from origin: Origin?, _ client: HTTPClient) -> Bool {
         guard allowedHosts == nil, client.role != .metrics else { return false }
+        // The certificate defeats DNS rebinding, and browsers speak HTTP/2 only over TLS.
+        if client.isSecure || client.isHTTP2 { return false }
         guard skipsEtcdHostCheck else { return true }
-        if client.isSecure { return false }
         if let origin { return permission(for: origin, toAsk: path, isProbe: isProbe, lendsCertificate: false) == nil }
         let isEtcdRoute = isProbe || Self.isMetrics(path) || ["/v2", "/v3"].contains(where: path.hasPrefix)
         return !isEtcdRoute && client.role != .peer

@@ -75,7 +75,7 @@ final class HTTP1Connection {
             seat.isStranger = party.access == .stranger
             client = HTTPClient(
                 flow: seat.flow, address: address, certificate: party.certificate, isStranger: seat.isStranger,
-                showsCertificate: party.showsCertificate, isSecure: party.isSecure, role: role)
+                showsCertificate: party.showsCertificate, isSecure: party.isSecure, isHTTP2: false, role: role)
         }
         seat.heardAt = now
         parser?.append(bytes)

@@ -17,7 +17,7 @@ final class HTTP2Stream: HTTPTransport {
             HTTPHead(method: request.method.utf8String ?? "", target: text(request.path), fields: fields),
             from: HTTPClient(
                 flow: stream.flow, address: stream.peerAddress, certificate: stream.certificate, isStranger: stream.isStranger,
-                showsCertificate: stream.showsCertificate, isSecure: stream.isSecure, role: stream.role),
+                showsCertificate: stream.showsCertificate, isSecure: stream.isSecure, isHTTP2: true, role: stream.role),
             over: HTTP2Stream(stream), of: server)
         // Anybody can open a stream and send no body.
         stream.countAsIdle()

@@ -14,6 +14,7 @@ public struct HTTPClient {
     /// Also if the certificate names nobody.
     public let showsCertificate: Bool
     public let isSecure: Bool
+    public let isHTTP2: Bool
     public let role: ListenerRole
 }
 

@@ -90,7 +90,7 @@ extension MethodRules {
         return [
             row(kv, ["ping", "get", "strlen", "keys", "range"], .data, .counted, hold: .never, for: .readOnlyDashboard),
             row(kv, ["usage", "search", "watch"], .data, .counted, hold: .never, for: .readOnlyDashboard),
-            row(kv, ["set", "delete", "append", "transact"], .data, .counted, hold: .never, for: .clients),
+            row(kv, ["set", "delete", "delete-range", "append", "transact"], .data, .counted, hold: .never, for: .clients),
             row(kv, ["compact"], .administer, .exempt, hold: .never, for: .clients),
             row(lease, ["keep-alive"], .user, .exempt, hold: .never, for: .clients),
             row(lease, ["grant", "revoke"], .data, .counted, hold: .never, for: .clients),

@@ -122,6 +122,7 @@ extension Client {
         if watch.outage.take()?.isReported == true { options.onWatchOutage?(nil) }
         if let endpoint = watch.endpoint.take() {
             prefer(endpoint)
+            watch.reader?.stream.expectLifeSigns(every: options.readAttempt, within: options.lifeSignTimeout)
             watch.unasked = inOrder.filter { $0 != endpoint } + [endpoint]
         }
     }

@@ -53,7 +53,7 @@ extension Client {
                 } onLoss: { loss in
                     if hasEntered.load(ordering: .sequentiallyConsistent) { onLoss(loss) }
                 }
-                await giveBack(place.lease)
+                guard await release(place) else { throw LockLoss.ended }
                 return result
             } catch LockLoss.outOfTouch where !hasEntered.load(ordering: .relaxed) && loop.now < deadline {
                 let lost = place.lease
@@ -198,6 +198,20 @@ extension Client {
                 guard error.earliestRevision != nil else { throw error }
             }
         }
+    }
+
+    /// False if the lock was broken, which the holder's watch may not have shown yet. In an outage, the lease ends by itself.
+    private func release(_ place: QueuePlace) async -> Bool {
+        let key = place.lock.key
+        var wasHeld = true
+        do {
+            wasHeld = try await transact(if: [Condition(.key(key), .equal, .created(place.lock.token))], then: [.delete(key: key)])
+                .succeeded
+        } catch {
+            if !Task.isCancelled, error.kind == .noAnswer || error.outcomeIsUnknown { return true }
+        }
+        await giveBack(place.lease)
+        return wasHeld
     }
 
     /// How long a cancelled caller waits for its lease to be revoked, however long its timeout is.

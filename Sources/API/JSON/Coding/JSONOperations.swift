@@ -36,6 +36,9 @@ struct JSONRequest {
 /// The names that the KV service gives its operations.
 enum OperationName: String, CaseIterable {
     case ping, get, set, strlen, delete, append, keys, transact
+    case deleteRange = "delete_range"
+
+    var path: String { self == .deleteRange ? "/v1/kv/delete-range" : "/v1/kv/\(rawValue)" }
 
     /// `depth` counts the enclosing transactions. The outermost has one `request_id` and one consistency for all.
     func decode(_ json: JSONText, depth: Int = 0) throws -> JSONRequest {
@@ -56,6 +59,9 @@ enum OperationName: String, CaseIterable {
         case .delete:
             let fields = try Fields(json, ["key"] + requestID)
             return JSONRequest(operation: .delete(key: try fields.key()), requestID: try fields.requestID())
+        case .deleteRange:
+            let fields = try Fields(json, Fields.rangeNames + requestID)
+            return JSONRequest(operation: .deleteRange(try fields.requiredRange(of: "a deletion")), requestID: try fields.requestID())
         case .append:
             let fields = try Fields(json, ["key", "suffix", "item"] + requestID)
             return JSONRequest(operation: try fields.append(), requestID: try fields.requestID())

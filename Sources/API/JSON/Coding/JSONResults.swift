@@ -37,8 +37,9 @@ extension OperationResult {
                 "succeeded": succeeded, "revision": revision,
                 "results": JSONOutput.each(results) { [$0.name: $0.fields(revision: revision)] as JSONObject },
             ]
-        // Nobody asks for these in JSON; a repeated request id may bring the answer to another client's request.
-        case .range(let page), .rangeDeleted(let page): ["count": page.count]
+        case .rangeDeleted(let page): ["count": page.count, "revision": revision]
+        // Nobody asks for this in JSON; a repeated request id may bring the answer to another client's request.
+        case .range(let page): ["count": page.count]
         }
     }
 

@@ -33,12 +33,11 @@ extension Operation {
 private struct JSONComparison: JSONReadable {
     var condition: Condition
 
-    private static let keys = ["key", "prefix", "span"]
     private static let targets = ["value", "version", "created", "modified", "lease"]
 
     init(json: JSONText) throws {
-        let fields = try Fields(json, Self.keys + ["relation"] + Self.targets)
-        guard Self.keys.count(where: fields.has) == 1 else { throw fields.fail("a comparison must have one of 'key', 'prefix' and 'span'") }
+        let fields = try Fields(json, Fields.rangeNames + ["relation"] + Self.targets)
+        let keys = try fields.requiredRange(of: "a comparison")
         let found = Self.targets.filter(fields.has)
         guard found.count == 1 else {
             throw fields.fail("a comparison must have one of 'value', 'version', 'created', 'modified' and 'lease'")
@@ -57,7 +56,7 @@ private struct JSONComparison: JSONReadable {
         case "modified": target = .modified(try fields.get("modified"))
         default: target = .lease(try fields.get("lease"))
         }
-        condition = Condition(try fields.range(), relation, target)
+        condition = Condition(keys, relation, target)
     }
 }
 
@@ -78,6 +77,13 @@ extension Fields {
             throw fail("relation", "EQUAL, GREATER, LESS or NOT_EQUAL")
         }
         return known
+    }
+
+    static let rangeNames = ["key", "prefix", "span"]
+
+    func requiredRange(of subject: String) throws -> KeyRange {
+        guard Self.rangeNames.count(where: has) == 1 else { throw fail("\(subject) must have one of 'key', 'prefix' and 'span'") }
+        return try range()
     }
 
     func range() throws -> KeyRange {

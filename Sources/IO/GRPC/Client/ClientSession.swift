@@ -27,6 +27,7 @@ final class ClientSession: HTTP2Session {
     private var lifeSign: TimeoutNode!
     private var bytesAtLastSign: UInt64 = 0
     private var isPinged = false
+    private lazy var keepalive = (interval: options.keepaliveInterval, timeout: options.keepaliveTimeout)
     private(set) var lastReceivedAt = Instant.zero
 
     /// Stream numbers are 31 bits and never come again (RFC 9113, 5.1.1): a connection is replaced before.
@@ -196,6 +197,13 @@ final class ClientSession: HTTP2Session {
         fail(resetting: "\(peer) acknowledges nothing")
     }
 
+    /// Replaces the options' keepalive until the connection has no calls.
+    func expectLifeSigns(every interval: Interval, within timeout: Interval) {
+        guard hasSettings, failure == nil, keepalive != (interval, timeout) else { return }
+        keepalive = (interval, timeout)
+        core.schedule(lifeSign, lifeSign: core.loop.now + interval)
+    }
+
     /// Shorter than this may be the way there and back.
     private static let leastSilence = Interval.milliseconds(200)
 
@@ -217,13 +225,14 @@ extension ClientSession: TimeoutTarget {
         } else if bytesReceived != bytesAtLastSign || (openCalls == 0 && !options.keepaliveWithoutCalls) {
             bytesAtLastSign = bytesReceived
             isPinged = false
-            core.schedule(lifeSign, lifeSign: now + options.keepaliveInterval)
+            if openCalls == 0 { keepalive = (options.keepaliveInterval, options.keepaliveTimeout) }
+            core.schedule(lifeSign, lifeSign: now + keepalive.interval)
         } else if !isPinged {
             isPinged = true
             ping()
-            core.schedule(lifeSign, lifeSign: now + options.keepaliveTimeout)
+            core.schedule(lifeSign, lifeSign: now + keepalive.timeout)
         } else {
-            fail("\(peer) did not answer a keepalive ping within \(options.keepaliveTimeout.milliseconds) ms")
+            fail("\(peer) did not answer a keepalive ping within \(keepalive.timeout.milliseconds) ms")
         }
     }
 }

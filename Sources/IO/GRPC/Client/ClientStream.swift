@@ -41,6 +41,11 @@ public final class ClientStream: ListedCall, @unchecked Sendable {
     /// Anything the owner wants to find again.
     public var userTag: UInt64 = 0
 
+    /// For a call that may wait long: its connection fails sooner if the server falls silent. Call it once the server has answered.
+    public func expectLifeSigns(every interval: Interval, within timeout: Interval) {
+        session?.expectLifeSigns(every: interval, within: timeout)
+    }
+
     // The stream.
 
     unowned(unsafe) var channel: Channel?

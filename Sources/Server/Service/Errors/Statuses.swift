@@ -21,6 +21,7 @@ extension Metadata {
     }()
 
     public static let notAppliedName = "swiftwater-not-applied"
+    public static let sessionExpiredName = "swiftwater-session-expired"
 
     /// For a refused `Status` call. Other calls go without, because many clients accept only 8 KiB of trailers.
     package static func refusal(with diagnosis: Diagnosis) -> Metadata {
@@ -32,7 +33,7 @@ extension Metadata {
     /// Says that the session is over that a request came in: it was not applied now, an earlier attempt may have been.
     static let sessionExpired: Metadata = {
         var metadata = Metadata()
-        metadata.add("swiftwater-session-expired", "1")
+        metadata.add(sessionExpiredName, "1")
         return metadata
     }()
 }
