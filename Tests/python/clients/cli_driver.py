@@ -12,6 +12,7 @@ SETTINGS = json.loads(sys.argv[1])
 JOB = """
 trap 'echo "{\\"event\\": \\"terminated\\"}"; exit' TERM
 echo "{\\"event\\": \\"held\\", \\"token\\": $SWIFTWATER_LOCK_TOKEN, \\"key\\": \\"$SWIFTWATER_LOCK_KEY\\"}"
+[ -z "$BREAK" ] || exec "$SWIFTWATER_PROGRAM" --endpoints "$BREAK" del "$SWIFTWATER_LOCK_KEY" >/dev/null
 read -r _
 exit 0
 """
@@ -36,6 +37,8 @@ def arguments(command):
             return ["get", command["key"]]
         case "set" | "append" as op:
             return [op, command["key"], "--file", "-"]
+        case "misplace":
+            return ["set", command["key"], "v", "--tll", "10s"]
         case "watch":
             return ["watch", command["prefix"], "--from", str(command["from"])]
         case "observe":
@@ -49,8 +52,10 @@ def arguments(command):
 class Run:
     def __init__(self, command):
         self.command, self.result, self.errors, self.is_cancelled, self.was_held = command, None, [], False, False
+        variables = {"BREAK": SETTINGS["endpoints"][0] if command.get("break") else ""}
+        variables |= {"SWIFTWATER_TOKEN": SETTINGS["token"]} if "token" in SETTINGS else {}
         self.process = subprocess.Popen([os.environ["SWIFTWATER_PROGRAM"], *connection_options(), *arguments(command)], text=True,
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=os.environ | variables)
         self.thread = threading.Thread(target=self.follow, daemon=True)
         self.thread.start()
 

@@ -1,8 +1,8 @@
 """Runs a scenario against several clients at once, each behind a driver program.
 
 A driver calls its library as an application would, and contains no retries. Its one argument is JSON: `endpoints` (a list), `timeout`
-(seconds), and perhaps `ca`, `cert`, `key`, `user` and `password`. It logs the library's warnings to standard error, and exits when its
-input ends.
+(seconds), and perhaps `ca`, `cert`, `key`, `token`, `user` and `password`. It logs the library's warnings to standard error, and exits
+when its input ends, or with the library's message if that refuses the settings.
 
 Each line of input is a command, `{"id": 7, "op": "get", "key": "k"}`, and commands run concurrently. Each line of output has the `id` of
 its command. A command may print lines with an `event`, and ends with one that has a `result`, or an `error` and its `message`.
@@ -21,12 +21,20 @@ its command. A command may print lines with an `event`, and ends with one that h
     observe        name                      leader: value (null for nobody)
     register       key, value, ttl           registered
     lock           name, ttl, wait?, value?  held: token, key; lost             null, after `release`
+    read_view      target (a view's id)                                         its entries
+    misplace       key                                                          an error: a `set` with an unknown option
+    transfer       source, target, amount                                       null, once `atomically` has moved the amount
+    claim          prefix, key, most                                            whether it set the key, below `most` keys
+    leave          prefix, key, least                                           whether it deleted the key, above `least` keys
     release        target (a command's id)                                      null
     cancel         target                                                       null
     close                                                                       null
 
 `lock` stays inside the lock's block until `release`, or until the library reports the loss; it then prints `lost` before it leaves. Locks
 with the same `object` field reuse one lock object, if the library has such objects. With `nested`, the holder enters that object again.
+With `break`, it deletes its own key and leaves at once. With `freeze`, it sends itself SIGSTOP, and then prints `resumed` with the
+library's flag `lost` without yielding. With `slow`, a view's callback waits for a minute from its second call on. `release_on_next_loop`
+takes the lock `name` on one event loop, and releases it on the next.
 `cancel` is the language's own way to give up: Ctrl-C, a cancelled task, or an abort signal. A command that `cancel` or `close` ends may
 give a result or any error.
 
@@ -47,6 +55,7 @@ from pathlib import Path
 
 import pytest
 import python_package
+from expect import eventually
 from rig import PATIENCE, ROOT, Process
 
 HERE = Path(__file__).parent
@@ -145,6 +154,18 @@ class Driver:
     def call(self, op, **fields):
         return self.start(op, **fields).result()
 
+    def refusal(self):
+        """The message for settings that cannot work, whether the client's creation fails or its first call."""
+        command = Command(self, 0)
+        with contextlib.suppress(BrokenPipeError):
+            command = self.start("get", key="k")
+        eventually(lambda: not command.is_silent or self.process.child.poll() is not None, "the settings are refused")
+        if command.is_silent:
+            with contextlib.suppress(BrokenPipeError):
+                self.process.child.stdin.close()
+            return self.process.log()
+        return command.fails("Error", "Refused", "Unavailable")
+
     def watch(self, prefix, revision=1):
         return self.start("watch", prefix=prefix, **{"from": revision})
 
@@ -210,6 +231,7 @@ def scenario(rule, **inexpressible):
     return decorate
 
 
-def scenarios_for(client, module):
-    """The tests of a module that this client can express, by name."""
-    return {name: test for name, test in vars(module).items() if name.startswith("test_") and client not in test.inexpressible}
+def scenarios_for(client, *modules):
+    """The tests of these modules that this client can express, by name."""
+    tests = {name: test for module in modules for name, test in vars(module).items() if hasattr(test, "inexpressible")}
+    return {name: test for name, test in tests.items() if client not in test.inexpressible}

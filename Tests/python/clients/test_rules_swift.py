@@ -1,9 +1,11 @@
-"""The scenarios of test_client_rules.py, for the Swift library."""
+"""The shared scenarios, for the Swift library."""
 
 import subprocess
 
 import pytest
 import test_client_rules
+import test_client_safety
+import test_client_transactions
 from client_drivers import scenarios_for
 from rig import ROOT
 
@@ -11,7 +13,7 @@ from rig import ROOT
 pytestmark = [pytest.mark.suite(slow=True, heavy=True, seconds=600), pytest.mark.cluster(members=1),
               pytest.mark.timeout(300, func_only=True)]
 db = test_client_rules.db
-globals().update(scenarios_for("swift", test_client_rules))
+globals().update(scenarios_for("swift", test_client_rules, test_client_safety, test_client_transactions))
 
 
 @pytest.fixture(scope="module")

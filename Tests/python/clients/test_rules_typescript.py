@@ -1,15 +1,17 @@
-"""The scenarios of test_client_rules.py, for the TypeScript package."""
+"""The shared scenarios, for the TypeScript package."""
 
 import subprocess
 
 import pytest
 import test_client_rules
+import test_client_safety
+import test_client_transactions
 from client_drivers import scenarios_for
 from rig import ROOT
 
 pytestmark = [pytest.mark.suite(seconds=200, needs=("tsc",), setup=("typescript",)), pytest.mark.cluster(members=1)]
 db = test_client_rules.db
-globals().update(scenarios_for("typescript", test_client_rules))
+globals().update(scenarios_for("typescript", test_client_rules, test_client_safety, test_client_transactions))
 
 
 @pytest.fixture(scope="module")
