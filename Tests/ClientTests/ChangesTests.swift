@@ -2,6 +2,7 @@ import Base
 import Client
 import EventLoop
 import FakeMember
+import Foundation
 import GRPC
 import Keyspace
 import TestSupport
@@ -44,6 +45,24 @@ struct ChangesTests {
         #expect(try await keys(5, &changes) == ["a", "b", "c", "d", "e"])
         #expect(members[0].watches.requests.map(\.from) == [4])
         #expect(members[1].watches.requests.map(\.from) == [6])
+        await client.close()
+    }
+
+    @Test("It leaves a frozen member by a ping, without waiting for a progress report")
+    func frozenMember() async throws {
+        let members = [try await FakeMember(name: "n1"), try await FakeMember(name: "n2")]
+        defer { members.forEach { $0.stop() } }
+        members[0].watches.next(Self.told(4, ("a", 4)))
+        members[1].watches.next(Self.told(5, ("b", 5)))
+        let client = Client.of(members) {
+            $0.readAttempt = .milliseconds(100)
+            $0.lifeSignTimeout = .seconds(1)
+        }
+        var changes = client.changes(of: .prefix(""), from: 4).makeAsyncIterator()
+        #expect(try await keys(1, &changes) == ["a"])
+        let thaw = members[0].freeze()
+        defer { thaw.signal() }
+        #expect(try await keys(1, &changes) == ["b"])
         await client.close()
     }
 

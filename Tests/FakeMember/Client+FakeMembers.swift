@@ -8,6 +8,7 @@ extension ClientOptions {
         var options = ClientOptions(timeout: .seconds(3600))
         (options.readAttempt, options.writeAttempt, options.statusTimeout) = (options.timeout, options.timeout, options.timeout)
         (options.connectTimeout, options.connectStagger, options.watchSilence) = (options.timeout, options.timeout, options.timeout)
+        options.lifeSignTimeout = options.timeout
         options.usesSession = false
         return options
     }

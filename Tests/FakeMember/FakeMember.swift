@@ -114,6 +114,13 @@ public final class FakeMember: @unchecked Sendable {
     /// Ends every connection and listens no more.
     public func stop() { thread.stop() }
 
+    /// The member answers nothing, not even a ping, until the semaphore is signalled.
+    public func freeze() -> DispatchSemaphore {
+        let thaw = DispatchSemaphore(value: 0)
+        thread.loop.perform { thaw.wait() }
+        return thaw
+    }
+
     private func start(_ port: UInt16) throws -> UInt16 {
         server = GRPCServer(loop: thread.loop)
         // The server is this member's own: none of its handlers may keep the member.

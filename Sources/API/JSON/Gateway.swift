@@ -99,7 +99,8 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
             // The users are not known yet, and this page tells no more than `/readyz` does.
             exchange.respond(Metrics.reply(Metrics.whileStarting(isRepairing: isRepairing, isHeld: isHeld)))
         } else {
-            exchange.respond(.refusal(Failure(.unavailable, whyNotStarted), diagnosis: diagnosis))
+            let reason: ErrorReason = diagnosis?.cause == .repairing ? .repairing : .starting
+            exchange.respond(.refusal(Failure(.unavailable, whyNotStarted, reason: reason), diagnosis: diagnosis))
         }
     }
 

@@ -10,6 +10,8 @@ final class PEMFile {
     let isDER: Bool
 
     init(_ path: String) throws(TLSFailure) {
+        // The messages below quote the path.
+        guard !path.contains("-----BEGIN") else { throw TLSFailure("a certificate or key was given as PEM text: give its file's path") }
         var bytes: [UInt8]
         do { bytes = try File.contents(at: path, limit: 256 << 20) } catch { throw TLSFailure("\(path) cannot be read: \(error)") }
         self.path = path

@@ -79,6 +79,7 @@ public actor Client {
         channelOptions.connectTimeout = min(options.connectTimeout, options.timeout)
         channelOptions.maxBackoff = options.maxBackoff
         channelOptions.maxMessageBytes = options.maxMessageBytes
+        channelOptions.keepaliveTimeout = max(channelOptions.keepaliveTimeout, options.connectTimeout)
         channelOptions.resetsSilentConnections = true
         channelOptions.seed = jitter.next()
         if let store = options.credentials { channelOptions.credentials = { store.refreshed } }

@@ -148,6 +148,35 @@ def test_how_much_of_the_past_is_kept(member):
     refused(member.v1("cluster/set-history", {"bytes": 5}), 400, "INVALID_ARGUMENT")
 
 
+def test_a_range_is_deleted_once_in_a_session_and_in_a_transaction(member):
+    prefix = member.key() + "/"
+
+    def fill():
+        for name in "ab":
+            member.v1("kv/set", {"key": prefix + name, "value": {"data": "v"}})
+
+    fill()
+    request = {"prefix": prefix, "request_id": {"session_id": member.v1("cluster/open-session").json()["session_id"], "sequence": 1}}
+    first = member.v1("kv/delete-range", request).json()
+    equal(first["count"], 2)
+    fill()
+    equal(member.v1("kv/delete-range", request).json(), first)
+    answer = member.v1("kv/transact", {"operations": [{"delete_range": {"span": {"start": prefix, "end": prefix + "b"}}}]}).json()
+    equal(answer["results"], [{"delete_range": {"count": 1, "revision": answer["revision"]}}])
+    for unclear in {}, {"key": prefix, "prefix": prefix}:
+        refused(member.v1("kv/delete-range", unclear), 400, "INVALID_ARGUMENT")
+    equal(member.v1("kv/keys", {"prefix": prefix}).json()["keys"], [prefix + "b"])
+
+
+def test_an_error_has_its_reason_and_says_whether_its_session_expired(member):
+    def fields(answer):
+        return answer.json().get("reason"), answer.json().get("session_expired")
+
+    request = {"key": member.key(), "request_id": {"session_id": "999999999", "sequence": 1}}
+    equal(fields(member.v1("kv/delete", request)), (None, True))
+    equal(fields(member.v1("auth/sign-in", {"user": "a", "password": "b"})), ("authIsOff", None))
+
+
 def test_a_session_makes_a_retry_harmless(member):
     session = member.v1("cluster/open-session").json()["session_id"]
     key = member.key()
