@@ -54,10 +54,7 @@ struct ChangesTests {
         defer { members.forEach { $0.stop() } }
         members[0].watches.next(Self.told(4, ("a", 4)))
         members[1].watches.next(Self.told(5, ("b", 5)))
-        let client = Client.of(members) {
-            $0.readAttempt = .milliseconds(100)
-            $0.lifeSignTimeout = .seconds(1)
-        }
+        let client = Client.of(members) { $0.lifeSignTimeout = .seconds(1) }
         var changes = client.changes(of: .prefix(""), from: 4).makeAsyncIterator()
         #expect(try await keys(1, &changes) == ["a"])
         let thaw = members[0].freeze()

@@ -122,7 +122,8 @@ extension Client {
         if watch.outage.take()?.isReported == true { options.onWatchOutage?(nil) }
         if let endpoint = watch.endpoint.take() {
             prefer(endpoint)
-            watch.reader?.stream.expectLifeSigns(every: options.readAttempt, within: options.lifeSignTimeout)
+            let timeout = options.lifeSignTimeout
+            watch.reader?.stream.expectLifeSigns(every: Interval(nanoseconds: timeout.nanoseconds / 4), within: timeout)
             watch.unasked = inOrder.filter { $0 != endpoint } + [endpoint]
         }
     }

@@ -35,8 +35,8 @@ public struct ClientOptions: Sendable {
     public var statusTimeout = Interval.seconds(2)
     /// How long a member may say nothing to a watch before another one is asked: it speaks every ten seconds.
     public var watchSilence = Interval.seconds(30)
-    /// A watch pings its member after `readAttempt` of silence, and leaves it if no byte arrives for this long.
-    public var lifeSignTimeout = Interval.seconds(3)
+    /// A watch pings a silent member, and leaves it if no byte arrives for this long.
+    public var lifeSignTimeout = Interval.seconds(2)
     /// Called with the reasons once no member has served a watch for `timeout`, and with nil when one does again.
     package var onWatchOutage: (@Sendable (ClientError?) -> Void)?
     /// Called with a key that has no lease, once for each wait for a lock that such a key blocks.

@@ -30,6 +30,17 @@ def test_a_block_whose_lock_was_just_broken_ends_with_the_loss(me, cluster, db):
 
 
 @scenario(rule=12)
+def test_a_block_that_ends_before_it_hears_of_its_broken_lock_ends_with_the_loss(me, cluster, db):
+    relay = Relay(cluster[0])
+    client = me.connect(relay)
+    holder = client.hold(me.name, ttl=60)
+    relay.delay = 0.3
+    db.delete(holder.key)
+    client.call("release", target=holder.id)
+    holder.fails("LockLost")
+
+
+@scenario(rule=12)
 def test_a_release_whose_response_is_lost_is_no_loss(me, cluster, db):
     relay = Relay(cluster[0])
     holder = me.connect(relay).hold(me.name, ttl=60)
