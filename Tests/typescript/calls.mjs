@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bytes, Client, LeaseLost, LockLost, Refused, txn } from "swiftwater";
+import { inspect } from "node:util";
+import { bytes, Client, LeaseLost, LockLost, Refused, txn, Unavailable } from "swiftwater";
 
 const db = new Client();
 const numbers = (count) => Array.from({ length: count }, (_, number) => number);
@@ -73,6 +74,140 @@ const cases = {
     const when = [txn.exists("t"), txn.value("t", "<", "b"), txn.revision("t", "==", revision), txn.version("t", "!=", 0)];
     assert.ok((await db.transact([], { when })).succeeded);
     assert.deepEqual((await db.transact([], { when: [txn.created("t", ">", revision)], otherwise: [txn.get("t")] })).results, ["ab"]);
+    await db.transact([txn.set("t/1", ""), txn.set("t/2", "")]);
+    assert.deepEqual((await db.transact([txn.deleteRange("t/"), txn.deleteRange("t/"), ...["t"].map(txn.get)])).results, [2, 0, "ab"]);
+  },
+
+  async ownWrites() {
+    const raw = Buffer.from("o/\xff", "latin1");
+    await db.transact([txn.set("o/a", "old"), txn.set("o/c", "old"), txn.set("o/😀", "old")]);
+    let kept;
+    const seen = await db.atomically(async (tx) => {
+      kept = tx;
+      const before = tx.get("o/a");
+      const items = ["one"];
+      tx.set("o/a", Buffer.from("new"), { ttl: 600 });
+      tx.set("o/\uffff", items);
+      items.push("too late");
+      tx.set(raw, raw);
+      tx.set("o0", "outside");
+      tx.delete("o/c");
+      assert.deepEqual([await before, await tx.get("o/a"), await tx.get("o/c")], ["old", "new", undefined]);
+      return tx.range("o/");
+    });
+    const stored = await db.range("o/");
+    assert.deepEqual(
+      seen,
+      stored.map(({ key, value }) => ({ key, value })),
+    );
+    assert.deepEqual([seen.length, seen[1].value, typeof stored[0].lease], [4, ["one"], "bigint"]);
+    assert.throws(() => kept.set("o/late", ""), /has ended/);
+    const failing = (tx) => assert.fail(tx.set("o/never", "") ?? "enough");
+    await assert.rejects(db.atomically(failing), /enough/);
+    await assert.rejects(
+      db.atomically((tx) => tx.set("o/never", String(tx.get("o/a")))),
+      /await/,
+    );
+    assert.equal(await db.exists("o/never"), false);
+  },
+
+  async conflicts() {
+    async function runs(read, disturb, options) {
+      await db.transact([txn.deleteRange("c/"), txn.set("c/1", "1"), txn.set("c/2", "2")]);
+      let count = 0;
+      await db.atomically(async (tx) => {
+        const first = await read(tx);
+        if (++count === 1) await disturb();
+        assert.deepEqual(await read(tx), first);
+        tx.set("outcome", "");
+      }, options);
+      return count;
+    }
+    const range = (tx) => tx.range("c/");
+    const both = (tx) => Promise.all([tx.get("c/1"), tx.get("c/3")]);
+    const lock = await db.lock("fence");
+    const { fence } = lock;
+    for (const read of [range, both]) {
+      for (const disturb of [() => db.set("c/1", "x"), () => db.set("c/3", "x"), () => db.delete("c/1")]) {
+        assert.deepEqual([await runs(read, disturb), await runs(read, disturb, { fence })], [2, 2], String(disturb));
+      }
+      assert.equal(await runs(read, () => db.set("c0", "")), 1);
+    }
+    await assert.rejects(
+      runs(range, () => lock.release(), { fence }),
+      LockLost,
+    );
+    await assert.rejects(db.atomically(range, { fence }), LockLost);
+    const hopeless = async (tx) => {
+      await tx.get("c/1");
+      await db.set("c/1", "");
+      tx.delete("c/2");
+    };
+    await assert.rejects(new Client(undefined, { timeout: 3 }).atomically(hopeless), Unavailable);
+    await assert.rejects(
+      db.atomically((tx) => numbers(10_001).map((number) => tx.delete(`c/${number}`))),
+      Refused,
+    );
+    assert.equal(await db.get("c/2"), "2");
+  },
+
+  async compaction() {
+    let runs = 0;
+    const result = await db.atomically(async (tx) => {
+      await tx.get("compacted");
+      if (++runs === 1) {
+        const body = JSON.stringify({ revision: await db.set("compacted", "new") });
+        assert.ok((await fetch(`http://${process.env.SWIFTWATER_ENDPOINTS}/v3/kv/compaction`, { method: "POST", body })).ok);
+      }
+      return tx.get("compacted").catch(() => "an error that the function hides");
+    });
+    assert.deepEqual([result, runs], ["new", 2]);
+  },
+
+  async busyLoops() {
+    const observations = [
+      (lost) => assert.ok(lost.aborted),
+      (_, derived) => assert.rejects(db.set("late", "", { signal: derived }), LockLost),
+    ];
+    for (const observe of observations) {
+      const lock = await db.lock("busy", { ttl: 2 });
+      const { lost } = lock;
+      const derived = new AbortController();
+      lost.addEventListener("abort", () => derived.abort(lost.reason));
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000);
+      await observe(lost, derived.signal);
+      await lock.release();
+    }
+    assert.equal(await db.exists("late"), false);
+  },
+
+  async misplaced() {
+    const when = [txn.absent("m")];
+    const write = [txn.set("m", "new")];
+    const lock = await db.lock("misplaced");
+    await db.set("m", "old");
+    const calls = [
+      () => db.transact(write, when),
+      () => db.transact(write, { compare: when }),
+      () => db.transact(write, {}, when),
+      () => db.transact([txn.set("m", "new", { when })]),
+      () => db.transact([txn.delete("m", { when })]),
+      () => db.set("m", "new", 30),
+      () => db.set("m", "new", { lease: lock }),
+      () => db.set("m", "new", lock.lost),
+      () => db.delete("m", { when }),
+      () => db.deleteRange({ start: "m", stop: "m" }),
+      () => db.deleteAll("other/"),
+      () => db.watch({ key: "m", fromRevision: 1 }),
+      () => db.view("m", () => {}),
+      () => db.withLock("other", { ttl: 5 }, () => {}),
+      () => db.atomically((tx) => tx.delete("m"), { fence: lock }),
+      () => db.atomically((tx) => tx.delete("m"), lock.fence),
+      () => new Client("n1:1", { username: "ada" }),
+    ];
+    for (const call of calls) await assert.rejects(async () => call(), TypeError, String(call));
+    assert.equal(await db.get("m"), "old");
+    await lock.release();
   },
 
   async leases() {
@@ -132,12 +267,17 @@ const cases = {
     assert.throws(() => new Client("n1"), /HOST:PORT/);
     assert.throws(() => new Client({ endpoints: "n1:1" }), /come first/);
     assert.throws(() => new Client("n1:1", { user: "ada" }), /password/);
+    const isDiscreet = (error) => error instanceof TypeError && !inspect(error).includes("SECRET");
+    assert.throws(() => new Client("https://ada:SECRET@n1:1"), isDiscreet);
+    for (const ca of [Buffer.from("SECRET"), "SECRET".repeat(20)]) assert.throws(() => new Client("n1:1", { ca }), isDiscreet);
+    assert.throws(() => new Client("n1:1", { ca: process.argv[1] }), /must contain PEM certificates/);
     await assert.rejects(db.set("k", 5), /string or a Uint8Array/);
     await assert.rejects(db.get(""), Refused);
     await assert.rejects(db.deleteRange({ prefix: "k" }), /start or an end/);
     await assert.rejects(db.deleteRange(), TypeError);
     for (const keys of ["", Buffer.of(), { start: "" }, { end: "" }, { start: "", end: "z" }, { start: "a", end: "" }]) {
       await assert.rejects(db.deleteRange(keys), /deleteAll/);
+      assert.throws(() => txn.deleteRange(keys), /deleteAll/);
     }
     await db.close();
     await assert.rejects(db.get("k"), /closed/);

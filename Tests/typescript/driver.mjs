@@ -12,16 +12,49 @@ const commands = new Map();
 const say = (id, fields) => console.log(JSON.stringify({ id, ...fields }));
 const untilAborted = (signal) => sleep(2 ** 31 - 1, null, { signal });
 
-async function hold({ id, name, ttl, wait, value }, signal) {
+async function hold({ id, name, ttl, wait, value, break: breaks, freeze }, signal) {
   const released = new Promise((resolve) => {
     commands.get(id).release = resolve;
   });
   async function block(lock) {
     say(id, { event: "held", token: lock.token, key: lock.key });
+    if (breaks) return db.delete(lock.key);
+    if (freeze) {
+      process.kill(process.pid, "SIGSTOP");
+      say(id, { event: "resumed", lost: lock.lost.aborted });
+    }
     await Promise.race([released, untilAborted(signal), untilAborted(lock.lost).catch(() => say(id, { event: "lost" }))]);
   }
   await db.withLock(name, block, { ttl, wait: wait ?? undefined, value, signal });
 }
+
+async function follow({ id, prefix, slow }, signal) {
+  let calls = 0;
+  async function onChange(view) {
+    commands.get(id).view = view;
+    say(id, { event: "view", entries: Object.fromEntries(view) });
+    if (slow && ++calls > 1) await sleep(60_000);
+  }
+  await db.view(prefix, { signal, onChange });
+  return untilAborted(signal);
+}
+
+const transactions = {
+  async transfer(tx, { source, target, amount }) {
+    tx.set(source, String(Number(await tx.get(source)) - amount));
+    tx.set(target, String(Number(await tx.get(target)) + amount));
+  },
+  async claim(tx, { prefix, key, most }) {
+    const hasRoom = (await tx.range(prefix)).length < most;
+    if (hasRoom) tx.set(key, "");
+    return hasRoom;
+  },
+  async leave(tx, { prefix, key, least }) {
+    const mayLeave = (await tx.range(prefix)).length > least;
+    if (mayLeave) tx.delete(key);
+    return mayLeave;
+  },
+};
 
 async function perform(command, signal) {
   const { id, op, key, value, prefix, target } = command;
@@ -46,8 +79,15 @@ async function perform(command, signal) {
       }
       return;
     case "view":
-      await db.view(prefix, { signal, onChange: (view) => say(id, { event: "view", entries: Object.fromEntries(view) }) });
-      return untilAborted(signal);
+      return follow(command, signal);
+    case "read_view":
+      return Object.fromEntries(commands.get(target).view);
+    case "misplace":
+      return db.set(key, "", { expires: 30 });
+    case "transfer":
+    case "claim":
+    case "leave":
+      return db.atomically((tx) => transactions[op](tx, command), { signal });
     case "observe":
       for await (const leader of db.observe(command.name, { signal })) say(id, { event: "leader", value: leader ?? null });
       return;

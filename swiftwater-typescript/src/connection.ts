@@ -15,7 +15,14 @@ const DEAD_AFTER = 3000;
 // A member reports progress on a watch every ten seconds.
 const WATCH_PATIENCE = 30_000;
 const LARGE_BODY = 16 << 10;
+const STREAM_WINDOW = 1 << 20;
+// Bun takes the connection's window for each stream's too, and would wait for bytes that the member may not send.
+const CONNECTION_WINDOW = process.versions.bun ? STREAM_WINDOW : 16 << 20;
 const TLS_ERROR = /CERT|^ERR_(SSL|TLS)_|^UNABLE_TO_|^INVALID_(CA|PURPOSE)/;
+
+function hostAndPort(host: string, port: number): string {
+  return `${net.isIPv6(host) ? `[${host}]` : host}:${port}`;
+}
 
 interface Exchange {
   stream: http2.ClientHttp2Stream;
@@ -31,6 +38,7 @@ export class Connection {
   readonly address: string;
   /** Resolves once the member has spoken. No request is sent earlier, so a failure to connect leaves no write in doubt. */
   readonly ready: Promise<Connection>;
+  readonly #authority: string;
   readonly #socket: net.Socket;
   readonly #session: http2.ClientHttp2Session;
   readonly #exchanges = new Set<Exchange>();
@@ -39,14 +47,16 @@ export class Connection {
   #silence = 0;
   #isRetired = false;
 
-  constructor({ host: name, port, tls: secureContext }: Endpoint, host: string, closed: AbortSignal) {
-    this.address = `${net.isIPv6(host) ? `[${host}]` : host}:${port}`;
+  constructor({ host: name, port, certificates }: Endpoint, host: string, closed: AbortSignal) {
+    this.address = hostAndPort(host, port);
+    // A proxy chooses its site by this name. An IPv6 zone means nothing to the other side.
+    this.#authority = hostAndPort(name.replace(/%.*/, ""), port);
+    const secureContext = certificates?.read();
     const servername = net.isIP(name) ? undefined : name;
     this.#socket = secureContext ? tls.connect({ host, port, servername, secureContext, ALPNProtocols: ["h2"] }) : net.connect(port, host);
-    // The address is the authority, because a member refuses names that it does not know as its own.
-    this.#session = http2.connect(`${secureContext ? "https" : "http"}://${this.address.replace(/%.*]/, "]")}`, {
+    this.#session = http2.connect(`${secureContext ? "https" : "http"}://${this.#authority}`, {
       createConnection: () => this.#socket,
-      settings: { initialWindowSize: 1 << 20 },
+      settings: { initialWindowSize: STREAM_WINDOW },
       // In megabytes. The default of 10 would refuse calls while a few large values wait.
       maxSessionMemory: 4096,
     });
@@ -62,7 +72,7 @@ export class Connection {
       this.#session.on("close", () => fail(new Error("the connection was closed")));
       this.#session.once("remoteSettings", () => {
         if (!this.isUsable) return;
-        this.#session.setLocalWindowSize(16 << 20);
+        this.#session.setLocalWindowSize(CONNECTION_WINDOW);
         this.#session.unref();
         resolve(this);
       });
@@ -87,7 +97,8 @@ export class Connection {
   /** Posts a body, and gives the parsed response. Without a body, it opens an event stream, and gives its text as it arrives. */
   send<T>(path: string, body: string | undefined, token: string, retry: Retry): Promise<T> {
     return new Promise((resolve, reject) => {
-      const headers: http2.OutgoingHttpHeaders = { ":method": body ? "POST" : "GET", ":path": path };
+      // Node's default authority lacks the brackets of an IPv6 address.
+      const headers: http2.OutgoingHttpHeaders = { ":method": body ? "POST" : "GET", ":authority": this.#authority, ":path": path };
       // A member reads a stranger's sign-in only if it knows the length.
       if (body && path === SIGN_IN) headers["content-length"] = Buffer.byteLength(body);
       if (token) headers.authorization = `Bearer ${token}`;

@@ -3,17 +3,20 @@ export class SwiftwaterError extends Error {
   override name = this.constructor.name;
 }
 
-/** No member served the call in time. Nothing was changed. */
+/** No member served the call in time, or `atomically` met conflicts until then. Nothing was changed. */
 export class Unavailable extends SwiftwaterError {}
 
 /** A write was sent, but no member confirmed it. It may have been applied, or may still be. */
 export class OutcomeUnknown extends SwiftwaterError {}
 
-/** The call cannot work. Nothing was changed. `code` names the gRPC status, such as "PERMISSION_DENIED". */
+/** The call cannot work. Nothing was changed. */
 export class Refused extends SwiftwaterError {
   constructor(
     message: string,
+    /** The gRPC status, such as "PERMISSION_DENIED". */
     readonly code: string,
+    /** Tells errors with the same code apart, such as "tooManyOperations". */
+    readonly reason?: string,
   ) {
     super(message);
   }

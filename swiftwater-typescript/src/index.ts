@@ -1,3 +1,7 @@
+// The declarations use Buffer, and a project's `types` need not list Node's.
+/// <reference types="node" preserve="true" />
+
+export type { AtomicOptions, Tx } from "./atomically.js";
 export { Client } from "./client.js";
 export * from "./errors.js";
 export type { Lease } from "./lease.js";

@@ -1,9 +1,11 @@
 import { randomBytes } from "node:crypto";
+import { Alarm, fireDueAlarms, punctualController } from "./alarms.js";
+import { type Last, optionsOf } from "./arguments.js";
 import { LeaseLost, Refused } from "./errors.js";
 import { Retry } from "./retry.js";
 import { CLEANUP_LIMIT, type Transport } from "./transport.js";
 import { milliseconds } from "./values.js";
-import { after, type CallOptions, childOf, ignore, sleep, within } from "./waiting.js";
+import { childOf, ignore, sleep, within } from "./waiting.js";
 
 // The holder gives up a little before the cluster does, because its timer may be late.
 const TRUSTED_SHARE = 0.98;
@@ -11,14 +13,15 @@ const LONGEST_RENEWAL_PAUSE = 3_600_000;
 
 /** A lease that is renewed in the background, and keeps the process alive, until it is revoked or lost. */
 export class Lease {
-  // The client chooses the ID, so that it can repeat or revoke a grant that was never answered.
-  readonly id = randomBytes(8).readBigUInt64BE() >> 1n || 1n;
+  // The client chooses the ID, so that it can repeat or revoke a grant that was never answered. With 53 bits, it survives a double.
+  readonly id = randomBytes(8).readBigUInt64BE() >> 11n || 1n;
   readonly #transport: Transport;
   readonly #ttl: number;
-  readonly #lost = new AbortController();
+  readonly #lost = punctualController();
   readonly #ended = new AbortController();
   #renewedAt = Infinity;
-  #timer: NodeJS.Timeout | undefined;
+  #expiry: Alarm | undefined;
+  #release: Promise<void> | undefined;
 
   private constructor(transport: Transport, ttl: number) {
     this.#transport = transport;
@@ -60,20 +63,25 @@ export class Lease {
 
   /** Throws `LeaseLost` unless the lease is still alive. It makes no call. */
   check(): void {
-    this.#expireIfDue();
+    fireDueAlarms();
     this.ended.throwIfAborted();
   }
 
   /** Ends the lease, and deletes its keys. */
-  revoke(options?: CallOptions): Promise<void> {
-    return this.#revoke(this.#transport.retry(options, "write"));
+  async revoke(...rest: Last): Promise<void> {
+    return this.#revoke(this.#transport.retry(optionsOf("revoke", rest, "signal"), "write"));
   }
 
-  /** @internal Like `revoke`, but in an outage it soon returns, and goes on trying in the background. */
-  async release(): Promise<void> {
-    const retry = new Retry(performance.now() + Math.min(this.#ttl, this.#transport.timeout));
+  /**
+   * @internal Like `revoke`, but in an outage it soon returns, and goes on trying in the background.
+   * If the lease is still alive, `first` runs before the revocation, with a timeout in milliseconds.
+   */
+  async release(first?: (timeout: number) => Promise<void>): Promise<void> {
+    const timeout = Math.min(this.#ttl, this.#transport.timeout);
     const warn = (error: Error) => this.#transport.warn(`could not revoke lease ${this.id}, which expires by itself: ${error.message}`);
-    await within(this.#revoke(retry).catch(this.#transport.closing.aborted ? ignore : warn), CLEANUP_LIMIT);
+    const retry = new Retry(performance.now() + timeout);
+    this.#release ??= this.#revoke(retry, first && (() => first(timeout))).catch(this.#transport.closing.aborted ? ignore : warn);
+    await within(this.#release, CLEANUP_LIMIT);
   }
 
   /** @internal */
@@ -90,19 +98,17 @@ export class Lease {
   };
 
   #end(why: string): void {
-    clearTimeout(this.#timer);
+    this.#expiry?.cancel();
     this.#ended.abort(new LeaseLost(`lease ${this.id} ${why}`));
   }
 
-  /** After a pause of the whole process, the holder may run before the timer does. */
-  #expireIfDue(): void {
-    if (performance.now() >= this.#renewedAt + this.#ttl * TRUSTED_SHARE) this.lose("was not renewed in time");
-  }
-
-  async #revoke(retry: Retry): Promise<void> {
-    this.#expireIfDue();
+  async #revoke(retry: Retry, first?: () => Promise<void>): Promise<void> {
+    fireDueAlarms();
+    const wasAlive = !this.ended.aborted;
     this.#end("was revoked");
     try {
+      // If `first` fails, the revocation still deletes the keys.
+      if (wasAlive && first) await first().catch(ignore);
       await this.#transport.call("/v1/lease/revoke", { id: String(this.id) }, retry);
     } catch (error) {
       if (!(error instanceof Refused && error.code === "NOT_FOUND")) throw error;
@@ -125,8 +131,8 @@ export class Lease {
     try {
       while (!this.ended.aborted) {
         const age = performance.now() - this.#renewedAt;
-        clearTimeout(this.#timer);
-        this.#timer = after(this.#ttl * TRUSTED_SHARE - age, () => this.lose("was not renewed in time"));
+        this.#expiry?.cancel();
+        this.#expiry = new Alarm(this.#renewedAt + this.#ttl * TRUSTED_SHARE, () => this.lose("was not renewed in time"));
         await sleep(Math.min(this.#ttl / 3, LONGEST_RENEWAL_PAUSE) - age, this.ended);
         await this.#renew("keep-alive", new Retry(Infinity, this.ended));
       }

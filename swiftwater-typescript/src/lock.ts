@@ -1,5 +1,6 @@
 // The protocol of `swiftwater lock` and etcd: each waiter has a leased key under "NAME/", and the oldest key holds the lock.
 
+import { punctualController } from "./alarms.js";
 import { LeaseLost, LockLost, LockTimeout, OutcomeUnknown } from "./errors.js";
 import { Lease } from "./lease.js";
 import { list } from "./listing.js";
@@ -20,8 +21,9 @@ export interface LockOptions extends CallOptions {
 
 /** A lock that is held. It keeps the process alive until it is released or lost. */
 export class Lock {
+  readonly #transport: Transport;
   readonly #lease: Lease;
-  readonly #lost = new AbortController();
+  readonly #lost = punctualController();
 
   /** @internal */
   constructor(
@@ -32,6 +34,7 @@ export class Lock {
     /** A fencing token, greater than that of every earlier holder. */
     readonly token: number,
   ) {
+    this.#transport = transport;
     this.#lease = lease;
     onAbort(lease.lost, () => this.#lost.abort(new LockLost(`the lock "${name}" is lost: its ${lease.lost.reason.message}`)));
     untilGone(transport, key, lease.ended, (entry) => entry.created === token).then(
@@ -59,9 +62,14 @@ export class Lock {
     }
   }
 
-  /** Never throws. If no member answers, the lock expires after its time to live. */
+  /** Never throws. It aborts `lost` if the lock turns out to be broken. If no member answers, the lock expires after its time to live. */
   release(): Promise<void> {
-    return this.#lease.release();
+    return this.#lease.release(async (timeout) => {
+      // The watch may not have reported a deletion yet. In the session, a repeated request gets the first answer.
+      const request = { compare: [this.fence], operations: [txn.delete(this.key)] };
+      const { succeeded } = await this.#transport.write<{ succeeded: boolean }>("/v1/kv/transact", request, {}, timeout);
+      if (!succeeded) this.#lost.abort(new LockLost(`the lock "${this.name}" is lost: its key was deleted before the release`));
+    });
   }
 }
 

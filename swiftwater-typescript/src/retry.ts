@@ -6,36 +6,44 @@ import { within } from "./waiting.js";
 const BROKEN = ["UNAVAILABLE", "UNKNOWN", "INTERNAL", "DEADLINE_EXCEEDED", "SILENT"];
 // A session records these answers, so they hold for all attempts (RequestId in kv.proto).
 const RECORDED = ["FAILED_PRECONDITION", "NOT_FOUND", "OUT_OF_RANGE"];
+const OVERLOAD = ["tooManyWaiting", "atLimit", "rateLimited", "tooManySignIns"];
+// For responses that are not the API's own errors, such as a proxy's.
+const CODE_OF_STATUS: Record<number, string> = { 401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED", 408: "UNAVAILABLE", 429: "OVERLOADED" };
+const NO_ROUTE =
+  "the member does not serve this call of the JSON API; name a client port, start the member without --disable-json " +
+  "(etcd's enable-grpc-gateway: false), or upgrade it to this package's version";
 
-/** The end of one attempt. `code` is a gRPC status, or "OVERLOADED", "SESSION_EXPIRED", "SILENT" or "TLS". */
+type ErrorBody = { code?: unknown; message?: string; not_applied?: boolean; reason?: string; session_expired?: boolean };
+
+/** The end of one attempt. `code` is a gRPC status, or "NO_ROUTE", "OVERLOADED", "SESSION_EXPIRED", "SILENT" or "TLS". */
 export class Failure extends Error {
   constructor(
     readonly address: string,
     readonly code: string,
     message: string,
     readonly isUnapplied = false,
+    readonly reason?: string,
   ) {
     super(message);
   }
 
   static ofResponse(address: string, status: number, text: string): Failure {
-    let body: { code?: unknown; message?: string; not_applied?: boolean } = {};
+    if (status === 404) return new Failure(address, "NO_ROUTE", `HTTP 404: ${NO_ROUTE}`, true);
+    let body: ErrorBody = {};
     try {
       body = JSON.parse(text) ?? {};
     } catch {
       // A proxy answers in its own format.
     }
     const message = body.message ?? `HTTP ${status}: ${text.slice(0, 200).trim()}`;
-    const usualCode = { 401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED", 408: "UNAVAILABLE" }[status];
-    let code = typeof body.code === "string" ? body.code : (usualCode ?? (status < 500 ? "INVALID_ARGUMENT" : "UNAVAILABLE"));
-    if (status === 429) code = "OVERLOADED";
-    // In JSON, only the message tells this error from others with its code.
-    if (code === "FAILED_PRECONDITION" && message.startsWith("session expired")) code = "SESSION_EXPIRED";
-    return new Failure(address, code, message, body.not_applied ?? status < 500);
+    let code = typeof body.code === "string" ? body.code : (CODE_OF_STATUS[status] ?? (status < 500 ? "INVALID_ARGUMENT" : "UNAVAILABLE"));
+    if (code === "RESOURCE_EXHAUSTED" && OVERLOAD.includes(body.reason ?? "")) code = "OVERLOADED";
+    if (body.session_expired) code = "SESSION_EXPIRED";
+    return new Failure(address, code, message, body.not_applied ?? status < 500, body.reason);
   }
 }
 
-/** The state of one call. A read is harmless to repeat, a write is repeated in its session, and "once" is never applied twice. */
+/** The state of one call. A read is harmless to repeat, and a write is repeated in its session. */
 export class Retry {
   /** Milliseconds for which one attempt may be silent. A member that works answers within five seconds. */
   patience = 10_000;
@@ -48,7 +56,7 @@ export class Retry {
   constructor(
     readonly deadline: number,
     readonly signal?: AbortSignal,
-    readonly kind: "read" | "write" | "once" = "read",
+    readonly kind: "read" | "write" = "read",
   ) {}
 
   /** Throws if the call is aborted or out of time. */
@@ -73,19 +81,19 @@ export class Retry {
     // A transaction whose results are too large is applied, too. Any other refusal rules this attempt out.
     const mayBeApplied = !failure.isUnapplied && (BROKEN.includes(code) || code === "RESOURCE_EXHAUSTED");
     if (mayBeApplied && this.kind !== "read") this.isInDoubt = true;
-    if (this.kind === "once" && this.isInDoubt) throw new Unavailable(`${address}: ${message}`);
     // Each member enforces a rate by itself, so moving on would evade it.
     if (code === "OVERLOADED") return "stay";
     // Without this, a slow link would never finish an attempt.
     if (code === "SILENT") this.patience *= 2;
     if (BROKEN.includes(code)) return "leave";
-    if (code === "TLS") {
-      const failsEverywhere = isRepeated && [...this.#failures.values()].every((each) => each.code === "TLS");
+    if (code === "TLS" || code === "NO_ROUTE") {
+      const failsEverywhere = isRepeated && [...this.#failures.values()].every((each) => each.code === code);
       if (!failsEverywhere) return "leave";
+      if (code === "NO_ROUTE") throw new Refused(`${address}: ${message}`, "UNIMPLEMENTED");
       throw new Refused(`TLS with ${address} failed: ${message}; check ca, cert, key and the names in the certificate`, "UNAVAILABLE");
     }
     if (RECORDED.includes(code) && failure.isUnapplied) this.isInDoubt = false;
-    throw new Refused(message, code);
+    throw new Refused(message, code, failure.reason);
   }
 
   /** The error for the caller. */

@@ -1,10 +1,9 @@
-import { readFileSync } from "node:fs";
-import { createSecureContext, type SecureContext } from "node:tls";
+import { Certificates } from "./certificates.js";
 
 export interface Settings {
   /** Seconds for which a call tries the members in turn. The default is 30, and Infinity is allowed. */
   timeout?: number;
-  /** Names a PEM file, as do `cert` and `key`. Any of them enables TLS, and so does an endpoint with "https://". */
+  /** Names a PEM file, as do `cert` and `key`. Any of them enables TLS, as "https://" does. Each connection reads them again. */
   ca?: string | undefined;
   cert?: string | undefined;
   key?: string | undefined;
@@ -18,7 +17,7 @@ export interface Settings {
 export interface Endpoint {
   host: string;
   port: number;
-  tls: SecureContext | undefined;
+  certificates: Certificates | undefined;
 }
 
 /** The command line's variables. An empty one counts as unset. */
@@ -27,18 +26,27 @@ export function environment(): Settings & { endpoints: string } {
   return { endpoints: read("ENDPOINTS") ?? "127.0.0.1:7401", ca: read("CA"), cert: read("CERT"), key: read("KEY"), token: read("TOKEN") };
 }
 
-export function parseEndpoints(list: string | readonly string[], { ca, cert, key }: Settings): Endpoint[] {
-  const texts = (typeof list === "string" ? list.split(",") : list).map((text) => text.trim()).filter(Boolean);
+export function parseEndpoints(list: string | readonly string[], settings: Settings, warn: (message: string) => void): Endpoint[] {
+  const given: unknown[] = typeof list === "string" ? list.split(",") : [list].flat();
+  if (!given.every((text) => typeof text === "string")) throw new TypeError('endpoints must be strings, such as "n1:7401"');
+  const texts = given.map((text) => text.trim()).filter(Boolean);
   if (texts.length === 0) throw new TypeError("a client needs at least one endpoint");
-  if (!cert !== !key) throw new TypeError("cert and key must be given together");
-  const read = (file?: string) => (file ? readFileSync(file) : undefined);
-  const isSecure = ca || cert || texts.some((text) => text.startsWith("https://"));
-  const tls = isSecure ? createSecureContext({ ca: read(ca), cert: read(cert), key: read(key) }) : undefined;
+  // The message below would quote the password.
+  if (texts.some((text) => text.includes("@"))) throw new TypeError("an endpoint must be HOST:PORT; pass user and password as settings");
+  const hasFiles = settings.ca || settings.cert || settings.key;
+  const certificates = hasFiles || texts.some((text) => text.startsWith("https://")) ? new Certificates(settings, warn) : undefined;
   return texts.map((text) => {
     const found = /^(?:https?:\/\/)?(?:\[(.+)\]|([^\s:/]+)):(\d+)\/?$/.exec(text);
     const host = found?.[1] ?? found?.[2];
     const port = Number(found?.[3]);
-    if (!host || port < 1 || port > 65535) throw new TypeError(`an endpoint must be HOST:PORT, not "${text}"`);
-    return { host, port, tls };
+    if (!host || port < 1 || port > 65535) throw new TypeError(`an endpoint must be HOST:PORT or [IPV6]:PORT, not "${text}"`);
+    return { host, port, certificates };
   });
+}
+
+/** A token from a file often ends in a line break. */
+export function parseToken(text: string): string {
+  const token = text.trim();
+  if (/[^!-~]/.test(token)) throw new TypeError("token contains a space, a control character or a non-ASCII one; pass only the token");
+  return token;
 }

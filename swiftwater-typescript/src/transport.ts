@@ -1,9 +1,10 @@
+import { fireDueAlarms } from "./alarms.js";
 import { type Connection, SIGN_IN } from "./connection.js";
 import { Dialer } from "./dialer.js";
 import { LeaseLost, Refused, SwiftwaterError } from "./errors.js";
 import { Failure, Retry } from "./retry.js";
 import { Session } from "./session.js";
-import { parseEndpoints, type Settings } from "./settings.js";
+import { parseEndpoints, parseToken, type Settings } from "./settings.js";
 import { toJSON } from "./values.js";
 import { backoff, type CallOptions, sleep, within } from "./waiting.js";
 
@@ -64,8 +65,8 @@ export class Transport {
     if ((user === undefined) !== (password === undefined)) throw new TypeError("user and password must be given together");
     this.timeout = timeout * 1000;
     this.warn = settings.onWarning ?? ((message) => process.emitWarning(message, "SwiftwaterWarning"));
-    this.#dialer = new Dialer(parseEndpoints(endpoints, settings), this.#closed.signal, this.warn);
-    if (user === undefined) this.#token.value = token.trim();
+    this.#dialer = new Dialer(parseEndpoints(endpoints, settings, this.warn), this.#closed.signal, this.warn);
+    if (user === undefined) this.#token.value = parseToken(token);
     else this.#login = { user, password };
   }
 
@@ -102,6 +103,9 @@ export class Transport {
         try {
           connection = this.#dialer.current ?? (await retry.wait(this.#dialer.dial()));
           if (!connection?.isUsable) continue;
+          // The signal may depend on a lease whose timer is late, also through `AbortSignal.any`.
+          if (retry.signal) fireDueAlarms();
+          retry.signal?.throwIfAborted();
           retry.sentAt = performance.now();
           const response = await connection.send<T>(path, body, token, retry);
           this.#dialer.noteSuccess();

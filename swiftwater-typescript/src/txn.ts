@@ -1,13 +1,20 @@
 // Conditions and operations for `Client.transact`. Each operation means, and returns, the same as the client's method of that name.
 
+import { type Last, optionsOf, refuseExtra } from "./arguments.js";
 import type { Lease } from "./lease.js";
-import { type Data, encodeBytes, encodeValue, milliseconds, type NewValue, type WireBytes } from "./values.js";
+import { type Data, encodeBytes, encodeDeletion, encodeValue, type Keys, milliseconds, type NewValue, type WireBytes } from "./values.js";
 
 const RELATIONS = { "==": "EQUAL", "!=": "NOT_EQUAL", "<": "LESS", ">": "GREATER" };
 
 export type Relation = keyof typeof RELATIONS;
 export type Condition = { key: WireBytes; relation: string };
-export type Operation = { get: object } | { set: object } | { delete: object } | { append: object } | { strlen: object };
+export type Operation =
+  | { get: object }
+  | { set: object }
+  | { delete: object }
+  | { delete_range: object }
+  | { append: object }
+  | { strlen: object };
 
 export interface Expiry {
   /** The key expires after this many seconds. */
@@ -16,29 +23,44 @@ export interface Expiry {
   lease?: Lease | bigint | undefined;
 }
 
-function compare(key: Data, relation: Relation, target: object): Condition {
+function compare(key: Data, relation: Relation, target: object, rest: []): Condition {
+  refuseExtra("a condition", rest);
   if (!Object.hasOwn(RELATIONS, relation)) throw new TypeError(`the relation must be ==, !=, < or >, not ${relation}`);
   return { key: encodeBytes(key), relation: RELATIONS[relation], ...target };
 }
 
-/** For example, `value("color", "==", "green")`. It never holds for a missing key. */
-export const value = (key: Data, relation: Relation, other: NewValue) => compare(key, relation, { value: encodeValue(other) });
-/** Compares the revision of the key's last change. Like the next two, it is 0 for a missing key. */
-export const revision = (key: Data, relation: Relation, other: number) => compare(key, relation, { modified: other });
-export const created = (key: Data, relation: Relation, other: number) => compare(key, relation, { created: other });
-export const version = (key: Data, relation: Relation, other: number) => compare(key, relation, { version: other });
-export const exists = (key: Data) => created(key, ">", 0);
-export const absent = (key: Data) => created(key, "==", 0);
+function keyed(call: string, key: Data, rest: []): { key: WireBytes } {
+  refuseExtra(call, rest);
+  return { key: encodeBytes(key) };
+}
 
-export const get = (key: Data) => ({ get: { key: encodeBytes(key) } });
-export const length = (key: Data) => ({ strlen: { key: encodeBytes(key) } });
-export const append = (key: Data, suffix: Data) => ({ append: { key: encodeBytes(key), suffix: encodeBytes(suffix) } });
-export const appendItem = (key: Data, item: string) => ({ append: { key: encodeBytes(key), item } });
-const remove = (key: Data) => ({ delete: { key: encodeBytes(key) } });
+/** For example, `value("color", "==", "green")`. It never holds for a missing key. */
+export const value = (key: Data, relation: Relation, other: NewValue, ...rest: []) =>
+  compare(key, relation, { value: encodeValue(other) }, rest);
+/** Compares the revision of the key's last change. Like the next two, it is 0 for a missing key. */
+export const revision = (key: Data, relation: Relation, other: number, ...rest: []) => compare(key, relation, { modified: other }, rest);
+export const created = (key: Data, relation: Relation, other: number, ...rest: []) => compare(key, relation, { created: other }, rest);
+export const version = (key: Data, relation: Relation, other: number, ...rest: []) => compare(key, relation, { version: other }, rest);
+export const exists = (key: Data, ...rest: []) => created(key, ">", 0, ...rest);
+export const absent = (key: Data, ...rest: []) => created(key, "==", 0, ...rest);
+
+export const get = (key: Data, ...rest: []) => ({ get: keyed("txn.get", key, rest) });
+export const length = (key: Data, ...rest: []) => ({ strlen: keyed("txn.length", key, rest) });
+export const append = (key: Data, suffix: Data, ...rest: []) => ({
+  append: { ...keyed("txn.append", key, rest), suffix: encodeBytes(suffix) },
+});
+export const appendItem = (key: Data, item: string, ...rest: []) => ({ append: { ...keyed("txn.appendItem", key, rest), item } });
+const remove = (key: Data, ...rest: []) => ({ delete: keyed("txn.delete", key, rest) });
 
 export { remove as delete };
 
-export function set(key: Data, value: NewValue, { ttl, lease }: Expiry = {}): { set: object } {
+export function deleteRange(keys: Keys, ...rest: []): { delete_range: object } {
+  refuseExtra("txn.deleteRange", rest);
+  return { delete_range: encodeDeletion(keys) };
+}
+
+export function set(key: Data, value: NewValue, ...rest: Last<Expiry>): { set: object } {
+  const { ttl, lease } = optionsOf("txn.set", rest, "ttl", "lease");
   if (typeof lease === "object") lease.check();
   const id = typeof lease === "object" ? lease.id : lease;
   const ttl_ms = ttl === undefined ? undefined : milliseconds(ttl);

@@ -1,5 +1,7 @@
 // Keys and values, as programs see them and as the JSON API carries them.
 
+import { optionsOf } from "./arguments.js";
+
 /** Text is stored as UTF-8. */
 export type Data = string | Uint8Array;
 export type NewValue = Data | readonly string[];
@@ -41,13 +43,22 @@ export function encodeBytes(data: Data): WireBytes {
 }
 
 export function encodeValue(value: NewValue): WireValue {
-  return Array.isArray(value) ? { list: value } : { data: encodeBytes(value as Data) };
+  return Array.isArray(value) ? { list: [...value] } : { data: encodeBytes(value as Data) };
 }
 
 export function encodeKeys(keys: Keys): object {
   if (typeof keys !== "object" || keys instanceof Uint8Array) return { prefix: encodeBytes(keys) };
   const { start, end } = bounds(keys);
   return { span: { start: encodeBytes(start), end: encodeBytes(end) } };
+}
+
+/** Like `encodeKeys`, but an empty variable must not select every key. */
+export function encodeDeletion(keys: Keys): object {
+  const given = typeof keys === "object" && !(keys instanceof Uint8Array) ? [keys?.start, keys?.end] : [keys];
+  if (given.some((each) => each === null || each?.length === 0)) {
+    throw new TypeError("the prefix, start or end is empty; leave out an open bound, or call deleteAll to delete every key");
+  }
+  return encodeKeys(keys);
 }
 
 /** The range of one key. */
@@ -58,13 +69,25 @@ export function only(key: Data): Keys {
 /** An empty `end` means no limit. */
 export function bounds(keys: Keys): { start: Buffer; end: Buffer } {
   if (typeof keys === "object" && !(keys instanceof Uint8Array)) {
-    if (keys.start === undefined && keys.end === undefined) throw new TypeError("a range needs a start or an end");
-    return { start: bytes(keys.start ?? ""), end: bytes(keys.end ?? "") };
+    if ((keys?.start ?? keys?.end ?? null) === null) throw new TypeError("a range needs a start or an end");
+    const { start = "", end = "" } = optionsOf("a range", [keys], "start", "end");
+    return { start: bytes(start), end: bytes(end) };
   }
   const start = bytes(keys);
   let length = start.length;
   while (start[length - 1] === 0xff) length--;
   return { start, end: Buffer.from(start.subarray(0, length).map((byte, index) => (index === length - 1 ? byte + 1 : byte))) };
+}
+
+/** The form in which a member would send these bytes. */
+export function toWire(data: Buffer): WireBytes {
+  const text = data.toString();
+  return Buffer.from(text).equals(data) ? text : { base64: data.toString("base64") };
+}
+
+/** A copy of the value, as `get` would return it. */
+export function asStored(value: NewValue): Value {
+  return Array.isArray(value) ? [...value] : (decodeValue({ data: toWire(bytes(value)) }) as Value);
 }
 
 export function decodeKey(key: WireBytes): string {
@@ -93,6 +116,7 @@ export function fromJSON<T>(text: string): T {
 }
 
 export function milliseconds(ttl: number): number {
+  if (typeof ttl !== "number") throw new TypeError("ttl must be a number of seconds");
   if (!(ttl >= 1 && ttl <= 365 * 86400)) throw new RangeError(`ttl must be from 1 second to 365 days, not ${ttl} seconds`);
   return Math.ceil(ttl * 1000);
 }

@@ -99,6 +99,11 @@ export async function* revisions(transport: Transport, keys: Watched, options: F
 
 /** Resolves once the watch has begun, so that it misses no later write. */
 export async function watch(transport: Transport, keys: Watched, options: WatchOptions): Promise<Watch> {
+  if (options.after && options.fromRevision) throw new TypeError("watch: give either after or fromRevision");
+  const isObject = typeof keys === "object" && !(keys instanceof Uint8Array);
+  if (isObject && Object.keys(keys ?? {}).join() !== "key") {
+    throw new TypeError("watch: the first argument must be a prefix or { key }; the options come second");
+  }
   const scope = childOf(options.signal, transport.closing);
   const source = revisions(transport, keys, { ...options, signal: scope.signal, deadline: transport.retry().deadline });
   const close = () => scope.abort();

@@ -1,6 +1,7 @@
 """The TypeScript package as users install it: its calls, its types, its manual page and its example."""
 
 import json
+import os
 import re
 import shutil
 import sys
@@ -8,6 +9,7 @@ import sys
 import pytest
 from expect import eventually
 from manual_pages import blocks, page
+from members import Daemon
 from rig import ROOT, Rig, free_address
 from tls import SecureCluster
 
@@ -40,12 +42,32 @@ def test_biome_finds_nothing(rig):
     rig.run(TOOL, "lint", status=0)
 
 
+def test_its_tools_are_set_up_without_swift(rig):
+    folders = [folder for folder in os.get_exec_path() if not shutil.which("swift", path=folder)]
+    if not shutil.which("bash", path=os.pathsep.join(folders)):
+        pytest.skip("Swift is in the folder of the system's programs")
+    rig.run(TOOL, "tsc", "--version", env={"PATH": os.pathsep.join(folders)}, status=0)
+
+
 def test_the_dashboards_typed_modules_pass_strict_checks(rig):
     modules = [path for path in (ROOT / "Sources/API/Dashboard/page").glob("*.js") if path.read_text().startswith("// @ts-check")]
     listed = re.search(r"page/\{(.*?)\}", (ROOT / "biome.json").read_text())[1].split(",")
     assert {path.stem for path in modules} == set(listed)
     # The later --typeRoots counts, and keeps Node's declarations out.
     rig.run(TOOL, "tsc", "--typeRoots", rig.directory, "--allowJs", "--strict", "--noEmit", "--target", "esnext", *modules, status=0)
+
+
+def test_values_keep_their_type_in_a_project_that_lists_no_types(project, rig):
+    (project / "mistake.ts").write_text('import { Client } from "swiftwater";\nconst count: number = await new Client().get("k");\n')
+    options = {"strict": True, "module": "nodenext", "noEmit": True, "skipLibCheck": True, "types": []}
+    (project / "mistake.json").write_text(json.dumps({"files": ["mistake.ts"], "compilerOptions": options}))
+    assert "TS2322" in rig.run(TOOL, "tsc", "--project", project / "mistake.json").stdout
+
+
+def test_a_member_without_the_json_api_is_named_with_the_remedy(project, rig):
+    member = Daemon(rig, "plain", ["--disable-json"]).start().wait_until_ready()
+    code = f"import {{ Client }} from 'swiftwater'; await new Client('{member.endpoint}', {{ timeout: Infinity }}).set('k', 'v')"
+    assert "without --disable-json" in rig.run("node", "--input-type=module", input=code, cwd=project, status=1).stderr
 
 
 def test_the_tarball_has_the_releases_version_and_no_dependencies(project):
