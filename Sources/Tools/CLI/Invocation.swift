@@ -16,7 +16,8 @@ struct UpArguments: ParsableCommand {
 
     @Option(help: ArgumentHelp("Number of members, 1 to \(UpPlan.maxNodes) (default: \(UpPlan.defaultNodes)).", valueName: "N"))
     var nodes: Int?
-    @Option(help: ArgumentHelp("Directory for the members' data and logs.", valueName: "DIR")) var dataDir = UpPlan.defaultDirectory
+    @Option(help: ArgumentHelp("Directory for the members' data and logs (default: \(UpPlan.defaultDirectory)).", valueName: "DIR"))
+    var dataDir: String?
     @Option(
         help: ArgumentHelp(
             "The first member's port; the others use consecutive ports (default: \(UpPlan.defaultPort)).", valueName: "PORT"))
@@ -30,6 +31,8 @@ struct UpArguments: ParsableCommand {
     @Flag(help: "Enable TLS, with certificates generated in the data directory. Stays enabled on later starts.") var tls = false
     @Flag(help: "Enable fault injection (fault.proto) for experiments.")
     var enableFaults = false
+    @Flag(help: "Run a cluster for a test: use free ports and a temporary directory, print them as JSON, and end with the parent process.")
+    var test = false
     @Argument(parsing: .postTerminator, help: "A first request, sent once there is a leader: swiftwater up -- set greeting hello")
     var command: [String] = []
 }

@@ -339,17 +339,26 @@ extension Tool {
 }
 
 extension UpArguments: Tool {
+    /// A user in the environment belongs to another cluster.
+    var signsInItself: Bool { test }
+
     func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
-        var plan = try UpPlan(
-            directory: dataDir, nodes: nodes, basePort: basePort, httpBasePort: httpBasePort, stored: try Up.stored(in: dataDir))
+        if test, dataDir != nil || basePort != nil || httpBasePort != nil {
+            throw UsageError("--test chooses its own directory and ports", hint: "omit --data-dir, --base-port and --http-base-port")
+        }
+        let directory = dataDir ?? UpPlan.defaultDirectory
+        let stored = test ? nil : try Up.stored(in: directory)
+        var plan = try UpPlan(directory: directory, nodes: nodes, basePort: basePort, httpBasePort: httpBasePort, stored: stored)
+        plan.isForTest = test
         plan.enablesFaults = enableFaults
         if memory != nil || program.environment("SWIFTWATER_MEMORY") == nil { plan.memberMemory = try memoryShare(of: plan.members.count) }
-        plan.usesTLS = tls || plan.certificates.hasAuthority
-        let isJSON = connection.output == .json
+        plan.usesTLS = tls || !test && plan.certificates.hasAuthority
+        let isJSON = test || connection.output == .json
         let up = Up(
             plan: plan, server: Program.siblingProgram("swiftwaterd"), request: try request(in: program), style: isJSON ? .json : .plain
         ) {
-            line in
+            [test] line in
+            guard !test else { return writeErrors(line + "\n") }
             _ = writeAll(Printed(line: isJSON ? JSONText.of([("message", line)]).text : line).output)
         }
         return Printed(code: blocking { await up.run() })

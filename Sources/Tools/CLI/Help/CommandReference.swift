@@ -289,7 +289,9 @@ extension CommandReference {
     private static let toolCommands: [CommandReference] = [
         CommandReference(
             name: "up", chapter: .tools,
-            synopsis: ["[--nodes 3] [--data-dir DIR] [--base-port 7401] [--http-base-port 8401] [--tls] [--enable-faults]"],
+            synopsis: [
+                "[--nodes 3] [--data-dir DIR] [--base-port 7401] [--http-base-port 8401] [--tls] [--enable-faults]", "--test [--nodes 3]",
+            ],
             summary: "run a local cluster until Ctrl-C",
             details: [
                 "Each member is a separate process with a dashboard. Reuse the directory to restart the cluster."

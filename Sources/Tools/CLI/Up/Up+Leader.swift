@@ -9,10 +9,7 @@ import Wire
 extension Up {
     /// Asks the members until one of them says that it leads; then sends `request`.
     func findLeader(_ feed: AsyncStream<Event>.Continuation, _ credentials: CredentialStore?) async {
-        var options = ClientOptions()
-        options.statusTimeout = .seconds(1)
-        options.credentials = credentials
-        let client = Client(endpoints: plan.members.map(\.address), options: options)
+        let client = plan.statusClient(credentials)
         let deadline = Loop.now + Self.patience
         var reports: [MemberReport] = []
         while Loop.now < deadline, !Task.isCancelled {
@@ -21,6 +18,7 @@ extension Up {
                 guard case .success(let status) = report.answer, status.role == .leader, isOurs(report) else { continue }
                 feed.yield(.leader(status.name, term: status.term.rawValue))
                 await sendRequest(client, feed)
+                if plan.isForTest { TestCommands(plan: plan, credentials: credentials, feed: feed).start() }
                 await client.close()
                 return
             }
@@ -51,6 +49,15 @@ extension Up {
     }
 
     static let pollInterval = Interval.milliseconds(50)
+}
+
+extension UpPlan {
+    func statusClient(_ credentials: CredentialStore?) -> Client {
+        var options = ClientOptions()
+        options.statusTimeout = .seconds(1)
+        options.credentials = credentials
+        return Client(endpoints: members.map(\.address), options: options)
+    }
 }
 
 extension MemberReport {

@@ -9,13 +9,15 @@ import TLS
 ///
 /// It restarts nobody: a member that ends is reported with its last words, and the others show what they make of it.
 package struct Up: Sendable {
-    let plan: UpPlan
+    var plan: UpPlan
     /// The path of `swiftwaterd`.
     let server: String
     /// Sent once there is a leader.
     var request: Request?
     var style = Style.plain
     let print: @Sendable (String) -> Void
+    /// A test's cluster ends with this process.
+    let parent = getppid()
 
     /// How long a new cluster may take to elect its first leader.
     static let patience = Interval.seconds(30)
@@ -38,7 +40,9 @@ package struct Up: Sendable {
     }
 
     /// Runs until Ctrl-C, or until no member is left.
-    func run() async -> ToolExit {
+    func run() async -> ToolExit { plan.isForTest ? await runForTest() : await runInDirectory() }
+
+    func runInDirectory() async -> ToolExit {
         do {
             let lock = try DirectoryLock(plan.directory)
             defer { lock.release() }
@@ -68,6 +72,8 @@ package struct Up: Sendable {
         if members.isStopping { stop(&members, feed) }
         let search = Task { await findLeader(feed, credentials) }
         defer { search.cancel() }
+        let parentWatch = Task { await watchParent(feed) }
+        defer { parentWatch.cancel() }
         let control = openControl(feed)
         defer { control?.close() }
         return await obey(events, feed, &members, isNew: isNew)
@@ -126,7 +132,7 @@ package struct Up: Sendable {
                     members.code = .clusterError
                     stop(&members, feed)
                 }
-                if members.running.isEmpty, members.isStopping || members.stopped.isEmpty {
+                if members.running.isEmpty, members.isStopping || members.stopped.isEmpty && !plan.isForTest {
                     print(members.isStopping ? "All members have stopped." : "No member is left.")
                     return members.isStopping ? members.code : .clusterError
                 }
@@ -144,7 +150,12 @@ package struct Up: Sendable {
                 print("The members are running and authentication is on: swiftwater --endpoints \(plan.members[0].address) login NAME")
             case .noLeader(let why):
                 print("No leader after \(Self.patience.text): \(why)")
-                print("Their logs are in \(plan.directory)/*.log; Ctrl-C stops them all.")
+                guard plan.isForTest else {
+                    print("Their logs are in \(plan.directory)/*.log; Ctrl-C stops them all.")
+                    continue
+                }
+                members.code = .clusterError
+                stop(&members, feed)
             case .order(let order, let answer):
                 obey(order, answer, feed, &members)
             case .graceOver:
@@ -165,7 +176,10 @@ package struct Up: Sendable {
                     ("process", members.running[member.name].map { Int($0.id) }),
                 ])
             }
-            _ = writeAll(Printed(line: JSONText.of([("leader", leader), ("term", term), ("members", list)]).text).output)
+            let cluster = JSONText.of([
+                ("leader", leader), ("term", term), ("members", list), ("endpoints", plan.endpoints), ("directory", plan.directory),
+            ])
+            _ = writeAll(Printed(line: cluster.text).output)
             return
         }
         print("\(leader) leads, in term \(term).\n")
@@ -173,11 +187,11 @@ package struct Up: Sendable {
         plan.suggestions(process: process?.id ?? 0, token: members.token).forEach(print)
     }
 
-    /// SIGTERM to all; those that take longer than `grace` are killed.
+    /// SIGTERM to all; those that take longer than `grace` are killed. A test's members have nothing to save, and are killed at once.
     private func stop(_ members: inout Members, _ feed: AsyncStream<Event>.Continuation) {
         if !members.running.isEmpty {
             for child in members.running.values {
-                child.signal(SIGTERM)
+                child.signal(plan.isForTest ? SIGKILL : SIGTERM)
                 // One that is frozen would not hear it.
                 child.signal(SIGCONT)
             }

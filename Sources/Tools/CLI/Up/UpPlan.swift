@@ -16,6 +16,8 @@ package struct UpPlan: Equatable, Sendable {
     /// Whether the members take faults on purpose.
     package var enablesFaults = false
     var usesTLS = false
+    /// `up --test`.
+    var isForTest = false
     /// Each member's `--memory`; nil: it finds its own.
     var memberMemory: UInt64?
 
@@ -116,11 +118,13 @@ package struct UpPlan: Equatable, Sendable {
     /// What `swiftwaterd` is started with.
     package func arguments(_ member: Member) -> [String] {
         let memory = memberMemory.map { ["--memory", "\($0)"] } ?? []
+        // Half the default, so that a test's first election ends within a second of the start.
+        let timing = isForTest ? ["--election-timeout", "250ms"] : []
         let words =
             [
                 "--name", member.name, "--data-dir", dataDirectory(member), "--listen", "\(member.address)",
                 "--initial-cluster", members.map { "\($0.name)=\($0.address)" }.joined(separator: ","),
-            ] + memory
+            ] + memory + timing
         return words + (member.http.map { ["--http", "\($0)"] } ?? []) + (enablesFaults ? ["--enable-faults"] : [])
             + (usesTLS
                 ? [
@@ -129,11 +133,13 @@ package struct UpPlan: Equatable, Sendable {
                 ] : [])
     }
 
+    var endpoints: String { members.map(\.address.description).joined(separator: ",") }
+
     /// What a shell has to be told to reach this cluster; nil when `swiftwater` looks there by itself.
     package var export: String? {
         var settings: [String] = []
         if members[0].address != Program.defaultEndpoint {
-            settings.append("\(Program.environmentVariable)=" + members.map(\.address.description).joined(separator: ","))
+            settings.append("\(Program.environmentVariable)=\(endpoints)")
         }
         if usesTLS {
             settings.append("SWIFTWATER_CA=\(certificates.authority)")
