@@ -9,7 +9,9 @@ import pty
 import re
 import select
 import subprocess
+import sys
 
+import manual_pages
 import pytest
 import yaml
 from etcd_rig import http_get
@@ -54,7 +56,15 @@ def run(packages):
 
 def test_packing_twice_gives_the_same_bytes(packages, run):
     packages.pack("second")
-    equal(run("sh", "-c", "cd second && sha256sum --check ../first/SHA256SUMS").count(": OK"), 16)
+    equal(run("sh", "-c", "cd second && sha256sum --check ../first/SHA256SUMS").count(": OK"), 18)
+
+
+def test_the_manuals_test_passes_with_the_installed_wheels(run):
+    manual = manual_pages.page("use/testing")
+    run(sys.executable, "-m", "venv", "venv")
+    run("sh", "-c", "cd first && ../venv/bin/" + manual_pages.blocks(manual, "sh")[0], timeout=600)
+    pathlib.Path("test_failover.py").write_text(*manual_pages.blocks(manual, "python"))
+    true("1 passed" in run("venv/bin/pytest", "test_failover.py", PATH="/nonexistent"), "the test did not run")
 
 
 def test_man_pages_render_cleanly_and_name_every_option(run):

@@ -37,7 +37,7 @@ def test_every_artifact_has_a_bill_and_a_scanner_finds_the_images_libraries(rig,
     for path, bill in bills.items():
         equal(bill["metadata"]["component"]["hashes"][0]["content"], hashlib.sha256(path.read_bytes()).hexdigest())
     images = [path for path in artifacts if path.name.endswith(".oci.tar")]
-    equal((len(artifacts), len(images)), (8, 2))
+    equal((len(artifacts), len(images)), (9, 2))
     for path in images:
         scan = rig.run("syft", f"oci-archive:{path}", "-o", "json", env={"SYFT_CHECK_FOR_APP_UPDATE": "false", "HOME": rig.directory})
         report = json.loads(scan.stdout)
@@ -81,7 +81,7 @@ def test_the_published_chart_names_the_published_image_and_all_is_signed(rig, di
     equal(json.loads(http_get(f"http://{address}/v2/_catalog")[1]), {"repositories": []})
     rig.run("cosign", "generate-key-pair", cwd=rig.directory / "dist", status=0)
     rig.run(*publish, status=0, timeout=600)
-    equal(rig.run("sha256sum", "--check", "SHA256SUMS", cwd=rig.directory / "dist", status=0).stdout.count(": OK"), 18)
+    equal(rig.run("sha256sum", "--check", "SHA256SUMS", cwd=rig.directory / "dist", status=0).stdout.count(": OK"), 20)
     rendered = rig.run(helm, "template", f"oci://{address}/team/charts/swiftwater", "--plain-http", status=0).stdout
     [named] = set(re.findall(r'image: "(.*)"', rendered))
     for reference in named, f"{address}/team/swiftwater-etcd:1.2.3":
@@ -94,7 +94,7 @@ def test_the_published_chart_names_the_published_image_and_all_is_signed(rig, di
 
     # The checksums' signature, the checksums, the image and the chart.
     equal(verify(rig, address), [0, 0, 0, 0])
-    [wheel] = rig.directory.glob("dist/*.whl")
+    [wheel] = rig.directory.glob("dist/swiftwater_server-*.whl")
     wheel.write_bytes(b"changed")
     equal(verify(rig, address), [0, 1, 0, 0])
     rig.run("sh", "-c", "sha256sum swiftwater* >SHA256SUMS", cwd=rig.directory / "dist", status=0)
