@@ -6,7 +6,24 @@ import os
 import sys
 
 import swiftwater.aio
-from python_driver import lock_options, say, say_error, say_view
+from python_driver import claim_or_leave, entries_of, freeze, lock_options, say, say_error, say_view
+
+
+async def transfer(tx, command):
+    for key, change in (command["source"], -command["amount"]), (command["target"], command["amount"]):
+        tx.set(key, str(int(await tx.get(key)) + change))
+
+
+async def count_and_write(tx, command):
+    return claim_or_leave(tx, command, await tx.range(command["prefix"]))
+
+
+def release_on_next_loop(name):
+    async def take():
+        return await db.lock(name, ttl=600)
+
+    db = swiftwater.aio.Client(**json.loads(sys.argv[1]))
+    asyncio.run(asyncio.run(take()).release())
 
 
 class Driver:
@@ -31,8 +48,18 @@ class Driver:
                 async for change in db.watch(command["prefix"], from_revision=command["from"]):
                     say(command, event="change", key=change.key, value=change.value, revision=change.revision)
             case "view":
-                async with db.view(command["prefix"], on_change=lambda view: say_view(command, view)):
+                async with db.view(command["prefix"], on_change=lambda view: asyncio.sleep(say_view(command, view, self.objects))):
                     await asyncio.Event().wait()
+            case "read_view":
+                return entries_of(self.objects[command["target"]])
+            case "misplace":
+                await db.set(key, "misplaced", when=[swiftwater.txn.absent(key)])
+            case "transfer":
+                await db.atomically(lambda tx: transfer(tx, command))
+            case "claim" | "leave":
+                return await db.atomically(lambda tx: count_and_write(tx, command))
+            case "release_on_next_loop":
+                await asyncio.to_thread(release_on_next_loop, command["name"])
             case "observe":
                 async for value in db.observe(command["name"]):
                     say(command, event="leader", value=value)
@@ -53,6 +80,11 @@ class Driver:
         lock = self.objects.setdefault(command.get("object", command["id"]), self.db.lock(command["name"], **lock_options(command)))
         async with lock:
             say(command, event="held", token=lock.token, key=lock.key)
+            if command.get("break"):
+                await self.db.delete(lock.key)
+                return
+            if command.get("freeze"):
+                freeze(command, lock)
             if command.get("nested"):
                 async with lock:
                     say(command, event="held")

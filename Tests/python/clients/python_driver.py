@@ -6,6 +6,7 @@ import queue
 import signal
 import sys
 import threading
+import time
 
 import swiftwater
 
@@ -23,12 +24,40 @@ def say_error(command, error):
     say(command, error=kinds[0] if kinds else "Error" if isinstance(error, Exception) else "Cancelled", message=str(error))
 
 
-def say_view(command, view):
-    say(command, event="view", entries={key.decode(): value for key, value in view.items()})
+def entries_of(view):
+    return {key.decode(): value for key, value in view.items()}
+
+
+def say_view(command, view, views):
+    """Remembers the view, and returns how long the callback must wait."""
+    seconds = 60 if command.get("slow") and command["id"] in views else 0
+    views[command["id"]] = view
+    say(command, event="view", entries=entries_of(view))
+    return seconds
 
 
 def lock_options(command):
     return {name: command[name] for name in ("ttl", "wait", "value") if name in command}
+
+
+def freeze(command, lock):
+    signal.raise_signal(signal.SIGSTOP)
+    say(command, event="resumed", lost=lock.lost.is_set())
+
+
+def transfer(tx, command):
+    for key, change in (command["source"], -command["amount"]), (command["target"], command["amount"]):
+        tx.set(key, str(int(tx.get(key)) + change))
+
+
+def claim_or_leave(tx, command, entries):
+    if command["op"] == "claim" and len(entries) < command["most"]:
+        tx.set(command["key"], "")
+    elif command["op"] == "leave" and len(entries) > command["least"]:
+        tx.delete(command["key"])
+    else:
+        return False
+    return True
 
 
 class Driver:
@@ -55,8 +84,16 @@ class Driver:
                 for change in db.watch(command["prefix"], from_revision=command["from"]):
                     say(command, event="change", key=change.key, value=change.value, revision=change.revision)
             case "view":
-                db.view(command["prefix"], on_change=lambda view: say_view(command, view))
+                db.view(command["prefix"], on_change=lambda view: time.sleep(say_view(command, view, self.objects)))
                 threading.Event().wait()
+            case "read_view":
+                return entries_of(self.objects[command["target"]])
+            case "misplace":
+                db.set(key, "misplaced", when=[swiftwater.txn.absent(key)])
+            case "transfer":
+                db.atomically(lambda tx: transfer(tx, command))
+            case "claim" | "leave":
+                return db.atomically(lambda tx: claim_or_leave(tx, command, tx.range(command["prefix"])))
             case "observe":
                 for value in db.observe(command["name"]):
                     say(command, event="leader", value=value)
@@ -78,6 +115,11 @@ class Driver:
         self.objects[command.get("object", command["id"])] = lock
         with lock:
             say(command, event="held", token=lock.token, key=lock.key)
+            if command.get("break"):
+                self.db.delete(lock.key)
+                return
+            if command.get("freeze"):
+                freeze(command, lock)
             if command.get("nested"):
                 with lock:
                     say(command, event="held")

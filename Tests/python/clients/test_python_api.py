@@ -214,6 +214,22 @@ def test_a_holder_learns_that_its_key_was_deleted(db):
         assert told.wait(PATIENCE)
 
 
+def test_a_block_whose_lock_was_just_broken_raises(db):
+    for _ in range(20):
+        told = threading.Event()
+        with pytest.raises(sw.LockLost, match="no longer has the key"), db.lock("door", on_lost=told.set) as lock:
+            db.delete(lock.key)
+        assert lock.lost.is_set() and told.wait(PATIENCE)
+
+
+def test_a_release_inside_the_block_is_no_loss_and_frees_an_overwritten_key(db):
+    with db.lock("door") as lock:
+        db.set(lock.key, "without a lease")
+        lock.release()
+        assert db.keys() == []
+    assert not lock.lost.is_set()
+
+
 def test_closing_releases_locks_and_ends_watches_and_threads(db, shared):
     with ThreadPoolExecutor() as pool, sw.Client(shared.endpoints) as other:
         lock, changes = other.lock("door", ttl=600), pool.submit(list, other.watch("quiet"))

@@ -151,6 +151,37 @@ def test_a_client_serves_one_event_loop_after_another_but_not_two_at_once(shared
     asyncio.run(body())
 
 
+@pytest.mark.parametrize("start, end", [
+    (lambda db: db.lock("next", ttl=600), lambda _, lock: lock.release()),
+    (lambda db: db.lock("next", ttl=600), lambda db, _: db.close()),
+    (lambda db: db.register("next", "", ttl=600), lambda _, registration: registration.close()),
+    (lambda db: db.lease(600), lambda _, lease: lease.revoke()),
+], ids=["lock", "client", "registration", "lease"])
+def test_a_lease_can_be_ended_on_the_next_event_loop(shared, start, end):
+    async def begin():
+        return await start(db)
+
+    db = sw.aio.Client(shared.endpoints)
+    held = asyncio.run(begin())
+    asyncio.run(end(db, held))
+    assert not shared.json("lease", "list")["leases"]
+
+
+def test_a_release_that_no_member_confirms_raises(cluster):
+    async def body():
+        async with sw.aio.Client(cluster.endpoints, timeout=2) as db:
+            other = await db.lock("other", ttl=600)
+            with pytest.raises(sw.LockLost, match="could not be confirmed"):
+                async with db.lock("door", ttl=600):
+                    cluster.kill()
+                    release = asyncio.ensure_future(other.release())
+            with pytest.raises((sw.Unavailable, sw.OutcomeUnknown), match="could not release the lock b'other'"):
+                await release
+
+    cluster.cli("set", "ready", "")
+    asyncio.run(body())
+
+
 def test_abandoned_watches_and_connections_are_closed(cluster):
     def sockets():
         gc.collect()

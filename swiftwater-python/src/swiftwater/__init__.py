@@ -8,12 +8,12 @@
 
 from . import aio, txn
 from ._admin import Member
-from ._blocking import Client, Lease, Lock, Members, Observer, Registration, Users, View, Watch
+from ._blocking import Client, Lease, Lock, Members, Observer, Registration, Transaction, Users, View, Watch
 from ._errors import Compacted, Error, LeaseLost, LockLost, LockTimeout, OutcomeUnknown, Refused, StoreReplaced, Unavailable
 from ._values import Change, Entry, Listing
 
 __all__ = [
     "Change", "Client", "Compacted", "Entry", "Error", "Lease", "LeaseLost", "Listing", "Lock", "LockLost", "LockTimeout", "Member",
-    "Members", "Observer", "OutcomeUnknown", "Refused", "Registration", "StoreReplaced", "Unavailable", "Users", "View", "Watch", "aio",
-    "txn",
+    "Members", "Observer", "OutcomeUnknown", "Refused", "Registration", "StoreReplaced", "Transaction", "Unavailable", "Users", "View",
+    "Watch", "aio", "txn",
 ]

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import functools
+import inspect
 import threading
 from collections.abc import Callable, Coroutine, Iterable
 from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar, cast
 
-from . import _admin, _client, _lease, _lock, _registration, _view, _watch
+from . import _admin, _client, _lease, _lock, _registration, _transaction, _view, _watch, txn
+from ._certificates import File
 from ._runtime import T
-from ._settings import File
 from ._threads import Threads, run
-from ._values import Change, Data, Value
+from ._values import Change, Data, NewValue, Value
 from .v1 import kv_pb2 as kv
 
 if TYPE_CHECKING:
@@ -132,6 +133,18 @@ class Lock(Wrapper[_lock.Lock], Block):
         self._core.check()
 
 
+class Transaction(Wrapper[_transaction.Transaction]):
+    __doc__ = _transaction.Transaction.__doc__
+    get = blocking(_transaction.Transaction.get)
+    range = blocking(_transaction.Transaction.range)
+
+    def set(self, key: Data, value: NewValue, *, ttl: float | None = None, lease: txn._Lease | int | None = None) -> None:
+        self._core.set(key, value, ttl=ttl, lease=lease)
+
+    def delete(self, key: Data) -> None:
+        self._core.delete(key)
+
+
 class Members(Wrapper[_admin.Members]):
     __doc__ = _admin.Members.__doc__
     status = blocking(_admin.Members.status)
@@ -202,7 +215,19 @@ class Client(Wrapper[Calls], Block):
     observe = starting(Calls.observe, Observer)
     register = starting(Calls.register, Registration)
 
+    def atomically(self, function: Callable[[Transaction], T], *, fence: kv.Comparison | None = None) -> T:
+        async def call(transaction: _transaction.Transaction) -> T:
+            result = function(Transaction(transaction))
+            if inspect.iscoroutine(result):
+                result.close()
+                raise TypeError("the blocking client cannot run a coroutine function: pass a plain one, or use swiftwater.aio")
+            return result
+
+        return run(self._core.atomically(call, fence=fence))
+
+    atomically.__doc__ = Calls.atomically.__doc__
+
     def view(self, prefix: Data, *, on_change: Callable[[View], object] | None = None) -> View:
-        """A live, read-only mapping of the keys under a prefix. `on_change` gets the view at the start, and after each change."""
+        """A live, read-only mapping of the keys under a prefix. `on_change` gets the view at the start, and after changes."""
         view: View = View(self._core.view(prefix, on_change=on_change and (lambda _: on_change(view))))
         return view.__enter__()

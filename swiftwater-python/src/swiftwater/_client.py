@@ -5,18 +5,20 @@ from __future__ import annotations
 import math
 import random
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from time import monotonic
 from typing import TypeVar
 
 from . import txn
 from ._admin import Members, Users
+from ._certificates import File
 from ._errors import Refused, Unavailable
 from ._lease import Lease
 from ._lock import Lock
 from ._registration import Registration
-from ._runtime import Runtime
-from ._settings import File, Settings
+from ._runtime import Runtime, T
+from ._settings import Settings
+from ._transaction import Transaction, atomically
 from ._transport import Transport
 from ._values import Consistency, Data, Entry, Listing, NewValue, Value, decode_entry, decode_optional, select, to_bytes
 from ._view import Observer, View
@@ -31,8 +33,8 @@ class Client:
 
     def __init__(self, endpoints: str | Iterable[str] | None = None, *, timeout: float | None = 30, ca: File = None, cert: File = None,
                  key: File = None, user: str | None = None, password: str | None = None, token: str | None = None) -> None:
-        self._settings = Settings(endpoints, timeout, ca, cert, key, user, password, token)
-        self._newest = Transport(type(self)._runtime(), self._settings)
+        settings = Settings(endpoints, timeout, ca, cert, key, user, password, token)
+        self._newest = Transport(type(self)._runtime(), settings, lambda: self._transport)
         self.members = Members(lambda: self._transport)
         self.users = Users(lambda: self._transport)
 
@@ -41,8 +43,7 @@ class Client:
         """After a fork, or on a new event loop, the client starts afresh, with a session of its own."""
         transport = self._newest
         if transport.runtime.foreign_owner() and not transport.is_closing:
-            transport.runtime.abandon(transport)
-            self._newest = Transport(type(self)._runtime(), self._settings)
+            self._newest = transport.successor(type(self)._runtime())
         return self._newest
 
     async def __aenter__(self: C) -> C:
@@ -113,6 +114,14 @@ class Client:
         request = kv.TransactRequest(operations=operations, compare=when, otherwise=otherwise)
         return txn._result(await self._transport.write("KV/Transact", request))
 
+    async def atomically(self, function: Callable[[Transaction], Awaitable[T]], *, fence: kv.Comparison | None = None) -> T:
+        """Runs `function` as a serializable transaction, and returns its result. An exception writes nothing.
+
+        If anything that it read has changed, the function runs again, until the timeout. It must therefore have no other effects.
+        With `fence=lock.fence`, the call raises `LockLost` unless that lock is held at the commit.
+        """
+        return await atomically(self._transport, function, fence)
+
     async def exists(self, key: Data) -> bool:
         return bool((await self._transport.collect("KV/Range", kv.RangeRequest(key=to_bytes(key), count_only=True)))[0].count)
 
@@ -171,7 +180,7 @@ class Client:
         return Observer(self._transport, name)
 
     def view(self, prefix: Data, *, on_change: Callable[[View], object] | None = None) -> View:
-        """A live, read-only mapping of the keys under a prefix. `on_change` gets the view at the start, and after each change."""
+        """A live, read-only mapping of the keys under a prefix. `on_change` gets the view at the start, and after changes."""
         return View(self._transport, prefix, on_change)
 
     def register(self, key: Data, value: NewValue, *, ttl: float = 10) -> Registration:

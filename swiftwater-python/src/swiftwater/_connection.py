@@ -39,6 +39,7 @@ class Connection:
     def __init__(self, runtime: Runtime, target: str, name: str, credentials: grpc.ChannelCredentials | None) -> None:
         self.runtime = runtime
         self.name = name
+        self.credentials = credentials
         self.opened_at = monotonic()
         self.heard_at = -math.inf
         # TLS checks the authority.

@@ -11,6 +11,7 @@ from time import monotonic
 
 import grpc
 
+from ._certificates import Certificates
 from ._connection import Connection
 from ._runtime import CallFailed, Runtime, Signal
 
@@ -22,8 +23,8 @@ LOOKUP_SECONDS = 0.25
 
 def parse(endpoint: str) -> tuple[str, int]:
     found = re.fullmatch(r"(?:https?://)?(\[[^\]]+\]|[^\s:/]+):(\d+)/?", endpoint)
-    if not found or not 0 < int(found[2]) < 65536:
-        raise ValueError(f"an endpoint must be HOST:PORT, not {endpoint!r}")
+    if not found or not 0 < int(found[2]) < 65536 or found[1].startswith("[") and not is_address(found[1]):
+        raise ValueError(f"an endpoint must be HOST:PORT or [IPV6]:PORT, not {endpoint!r}")
     return found[1], int(found[2])
 
 
@@ -36,7 +37,7 @@ def is_address(host: str) -> bool:
 
 
 class Endpoint:
-    def __init__(self, runtime: Runtime, host: str, port: int, credentials: grpc.ChannelCredentials | None) -> None:
+    def __init__(self, runtime: Runtime, host: str, port: int, certificates: Certificates | None) -> None:
         self.name = f"{host}:{port}"
         # The first is in use, or is tried next.
         self.addresses = [host.strip("[]")] if is_address(host) else []
@@ -44,7 +45,7 @@ class Endpoint:
         self._runtime = runtime
         self._host = host
         self._port = port
-        self._credentials = credentials
+        self._certificates = certificates
         self._current: Connection | None = None
         self._newest: dict[str, Connection] = {}
         self._lookup: Signal | None = None
@@ -54,7 +55,10 @@ class Endpoint:
 
     async def connect(self, timeout: float) -> Connection:
         if connection := self._current:
-            return connection
+            # grpcio reconnects by itself with the channel's certificates, so new ones need a new channel.
+            if connection.credentials is self._credentials(FRESH_SECONDS):
+                return connection
+            self._current = None
         if not is_address(self._host):
             await self._refresh(timeout)
         with self._mutex:
@@ -76,11 +80,18 @@ class Endpoint:
         with self._mutex:
             return [connection.channel for connection in self._connections]
 
+    def _credentials(self, max_age: float) -> grpc.ChannelCredentials | None:
+        if not self._certificates:
+            return None
+        self._certificates.refresh(max_age)
+        return self._certificates.credentials
+
     def _open(self, address: str) -> Connection:
+        credentials = self._credentials(0)
         self._newest = {other: each for other, each in self._newest.items() if monotonic() < each.opened_at + FRESH_SECONDS}
-        if address not in self._newest:
+        if address not in self._newest or self._newest[address].credentials is not credentials:
             target = f"ipv6:[{address.replace('%', '%25')}]:{self._port}" if ":" in address else f"ipv4:{address}:{self._port}"
-            self._newest[address] = Connection(self._runtime, target, self.name, self._credentials)
+            self._newest[address] = Connection(self._runtime, target, self.name, credentials)
             self._connections.add(self._newest[address])
         return self._newest[address]
 

@@ -10,6 +10,7 @@ from . import txn
 from ._errors import Compacted, Error, LeaseLost, LockTimeout, Unavailable
 from ._handle import log
 from ._lease import Lease
+from ._retry import Retry
 from ._transport import Transport
 from ._values import Listing, NewValue
 from ._watch import Watch, watch_after
@@ -23,12 +24,24 @@ class LeasedKey:
         self.key = b""
         # The revision that stored the key.
         self.revision = 0
+        # Why `delete` could not reach the key.
+        self.failure: Error | None = None
         self._transport = transport
         self._watch: Watch | None = None
 
     async def store(self, key: bytes, value: NewValue) -> None:
         self.key = key
         self.revision = (await self._transport.write("KV/Set", txn.set(key, value, lease=self.lease).set)).revision
+
+    async def delete(self, transport: Transport, retry: Retry) -> None:
+        """Reports a loss unless the key was still there. The watch in `guard` may not have seen a recent deletion yet."""
+        request = kv.TransactRequest(compare=[txn.created(self.key, "==", self.revision)], operations=[txn.delete(self.key)])
+        try:
+            if not (await transport.write("KV/Transact", request, retry)).succeeded:
+                self.lease._report_loss(f"no longer has the key {self.key!r}")
+        except Error as error:
+            self.failure = error
+            self.lease._report_loss(f"could not be confirmed at the release: {error}")
 
     async def wait_for_turn(self, name: bytes, until: float) -> Listing:
         """The protocol of `swiftwater lock` and etcd: the oldest key under "NAME/" holds the lock. Returns the queue at that moment."""

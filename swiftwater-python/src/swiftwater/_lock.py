@@ -6,7 +6,7 @@ from time import monotonic
 from typing import Any
 
 from . import txn
-from ._errors import Error, LeaseLost, LockLost, LockTimeout
+from ._errors import Error, LeaseLost, LockLost, LockTimeout, OutcomeUnknown, Unavailable
 from ._handle import Handle
 from ._leased_key import LeasedKey
 from ._runtime import Permits
@@ -18,8 +18,9 @@ from .v1 import kv_pb2 as kv
 class Lock(Handle):
     """A lock, or the office that an election grants.
 
-    A `with` block runs only with the lock. It releases the lock at its end, and raises `LockLost` if the lock was lost meanwhile. A later
-    block acquires it again. A second entry waits for the first block to end, or raises if it comes from the same thread or task.
+    A `with` block runs only with the lock. It releases the lock at its end, and raises `LockLost` if the lock was lost meanwhile, or if no
+    member confirms the release. A later block acquires it again. A second entry waits for the first block to end, or raises if it comes
+    from the same thread or task.
     """
 
     def __init__(self, transport: Transport, name: Data, value: Data, ttl: float, wait: float | None,
@@ -62,7 +63,7 @@ class Lock(Handle):
     async def __aexit__(self, _: object, raised: BaseException | None, __: object) -> None:
         lease = self._held.lease
         await self._leave(raised)
-        if lease.lost.is_set() and not raised:
+        if lease._is_lost and not raised:
             raise self._loss(f"lease {lease.id} {lease._why}")
 
     @property
@@ -92,8 +93,14 @@ class Lock(Handle):
             raise self._loss(str(error)) from None
 
     async def release(self) -> None:
-        """If no member answers, the lock expires after its time to live."""
+        """Frees the lock, and sets `lost` if it was broken. If no member answers, it raises, and the lock expires by itself."""
+        if self._transport.is_inherited:
+            self._transport.check_usable()
+        place = self._newest
         await self._release(None)
+        if place and place.failure and not place.lease._is_revoked:
+            kind = OutcomeUnknown if isinstance(place.failure, OutcomeUnknown) else Unavailable
+            raise kind(f"could not release the lock {self._name!r}, which expires after its time to live: {place.failure}")
 
     @property
     def _held(self) -> LeasedKey:
@@ -132,6 +139,7 @@ class Lock(Handle):
             with lease._mutex:
                 lease.check()
                 lease._on_lost = self._on_lost
+                lease._before_revoke = place.delete
             self._transport.runtime.spawn("lock", place.guard(queue))
         except BaseException as error:
             await lease._release(error)

@@ -29,8 +29,8 @@ class Signal(Protocol):
 class Runtime(Protocol):
     def signal(self) -> Signal: ...
 
-    def event(self) -> Any:
-        """A `threading.Event` or an `asyncio.Event`, for the application."""
+    def event(self, is_due: Callable[[], bool]) -> Any:
+        """A `threading.Event` or an `asyncio.Event`, for the application. It also counts as set while `is_due()` is true."""
 
     def claim(self) -> None:
         """The first call binds the runtime to the caller's process and event loop."""

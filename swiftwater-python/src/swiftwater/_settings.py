@@ -4,20 +4,23 @@ from __future__ import annotations
 
 import math
 import os
+import re
 from collections.abc import Iterable
-from pathlib import Path
-from typing import Union
 
-import grpc
-
+from ._certificates import Certificates, File
 from ._endpoint import parse
 from .v1 import auth_pb2
-
-File = Union[str, os.PathLike[str], None]
 
 
 def variable(name: str) -> str | None:
     return os.environ.get(f"SWIFTWATER_{name}") or None
+
+
+def check_token(token: str) -> str:
+    """A token from a file usually ends in a line break. grpcio cannot send one, and may hang instead of saying so."""
+    if not re.fullmatch(r"[!-~]*", token.strip()):
+        raise ValueError("the token contains a space, a control character or non-ASCII text: pass only the token itself")
+    return token.strip()
 
 
 class Settings:
@@ -33,6 +36,11 @@ class Settings:
         words = endpoints.replace(",", " ").split() if isinstance(endpoints, str) else [each.strip() for each in endpoints if each.strip()]
         if not words:
             raise ValueError("a client needs at least one endpoint")
+        if any("@" in each for each in words):
+            raise ValueError("an endpoint must be HOST:PORT, without credentials: pass those as `user` and `password`")
+        for name, text in ("user", user), ("password", password), ("token", token):
+            if text is not None and not isinstance(text, str):
+                raise TypeError(f"{name} must be str, not {type(text).__name__}")
         if (cert is None) != (key is None) or (user is None) != (password is None):
             raise ValueError("cert and key must be given together, and so must user and password")
         if timeout is not None and not timeout > 0:
@@ -40,8 +48,6 @@ class Settings:
         self.endpoints = [parse(each) for each in words]
         self.timeout = timeout or math.inf
         self.login = None if user is None else auth_pb2.SignInRequest(user=user, password=password)
-        self.token = token
-        self.credentials = None
-        if ca is not None or cert is not None or any(each.startswith("https://") for each in words):
-            files = [None if file is None else Path(file).read_bytes() for file in (ca, key, cert)]
-            self.credentials = grpc.ssl_channel_credentials(*files)
+        self.token = check_token(token or "")
+        uses_tls = ca is not None or cert is not None or any(each.startswith("https://") for each in words)
+        self.certificates = Certificates(ca, cert, key) if uses_tls else None

@@ -9,7 +9,7 @@ import os
 import socket
 import weakref
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Literal
 
 import grpc
 
@@ -19,7 +19,7 @@ from ._runtime import CallFailed, Job, Options, seconds_until
 
 
 def wake(waiter: asyncio.Future[None]) -> None:
-    if not waiter.done():
+    if not waiter.done() and not waiter.get_loop().is_closed():
         waiter.set_result(None)
 
 
@@ -52,6 +52,18 @@ class TaskSignal:
         return self._is_set
 
 
+class TaskEvent(asyncio.Event):
+    def __init__(self, is_due: Callable[[], bool]) -> None:
+        super().__init__()
+        self._is_due = is_due
+
+    def is_set(self) -> bool:
+        return super().is_set() or self._is_due()
+
+    async def wait(self) -> Literal[True]:
+        return self.is_set() or await super().wait()
+
+
 class Tasks:
     def __init__(self) -> None:
         self._process = 0
@@ -62,8 +74,8 @@ class Tasks:
     def signal(self) -> TaskSignal:
         return TaskSignal()
 
-    def event(self) -> asyncio.Event:
-        return asyncio.Event()
+    def event(self, is_due: Callable[[], bool]) -> asyncio.Event:
+        return TaskEvent(is_due)
 
     def claim(self) -> None:
         if not self._loop:

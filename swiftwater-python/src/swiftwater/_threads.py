@@ -57,6 +57,18 @@ class ThreadSignal:
         return self._event.wait(seconds_until(deadline))
 
 
+class ThreadEvent(threading.Event):
+    def __init__(self, is_due: Callable[[], bool]) -> None:
+        super().__init__()
+        self._is_due = is_due
+
+    def is_set(self) -> bool:
+        return super().is_set() or self._is_due()
+
+    def wait(self, timeout: float | None = None) -> bool:
+        return self.is_set() or super().wait(timeout) or self.is_set()
+
+
 def uses_gevent() -> bool:
     monkey = sys.modules.get("gevent.monkey")
     return monkey is not None and monkey.is_module_patched("threading")
@@ -78,8 +90,8 @@ class Threads:
     def signal(self) -> ThreadSignal:
         return ThreadSignal()
 
-    def event(self) -> threading.Event:
-        return threading.Event()
+    def event(self, is_due: Callable[[], bool]) -> threading.Event:
+        return ThreadEvent(is_due)
 
     def claim(self) -> None:
         pass

@@ -5,14 +5,16 @@ from __future__ import annotations
 import threading
 import weakref
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Generic
+from typing import Any, Generic
 
 import grpc
 
 from ._connection import CLOSED_CHANNEL, Connection, Metadata, Stream, Watchdog
 from ._endpoint import Endpoint
 from ._errors import Error, LeaseLost, Refused, Unavailable
+from ._forks import PARENT
 from ._retry import ATTEMPT_SECONDS, Kind, Retry, SessionExpired
 from ._runtime import Permits, Runtime, T
 from ._session import Session
@@ -21,15 +23,20 @@ from ._values import Listing, decode_entry
 from .v1 import cluster_pb2
 from .v1 import kv_pb2 as kv
 
-if TYPE_CHECKING:
-    from ._lease import Lease
-
 # It gets a connection, a timeout and the caller's identity.
 Attempt = Callable[[Connection, float, Metadata], Awaitable[T]]
 # In an outage, closing waits this long for leases to be revoked.
 CLOSE_SECONDS = 10
 # More calls at once would only wait for this process, time out, and be taken for the member's silence.
 CONCURRENT_CALLS = 256
+
+
+@dataclass(frozen=True, eq=False)
+class Cleanup:
+    """Work for the closing of a client. Every `begin` runs before any `finish`, which gets a time limit and returns False in an outage."""
+
+    begin: Callable[[], None]
+    finish: Callable[[Transport, float], Awaitable[bool]]
 
 
 class Cached(Generic[T]):
@@ -59,23 +66,43 @@ class Cached(Generic[T]):
 
 
 class Transport:
-    """A client's state in one process and event loop."""
+    """A client's state in one process and event loop. `newest` returns the client's transport for the caller."""
 
-    def __init__(self, runtime: Runtime, settings: Settings) -> None:
+    def __init__(self, runtime: Runtime, settings: Settings, newest: Callable[[], Transport]) -> None:
+        self._newest = newest
         self.runtime = runtime
         self.timeout = settings.timeout
         self.closed = runtime.signal()
         self.is_closing = False
         self._settings = settings
-        self._endpoints = [Endpoint(runtime, host, port, settings.credentials) for host, port in settings.endpoints]
+        self._endpoints = [Endpoint(runtime, host, port, settings.certificates) for host, port in settings.endpoints]
         self._preferred = self._endpoints[0]
         self._has_connected = False
         self._metadata = Cached(runtime, self._sign_in)
         self._session = Cached(runtime, self._open_session)
         self._places = Permits(runtime, CONCURRENT_CALLS)
         self._watchdog = Watchdog(runtime, self.closed)
-        self._leases: weakref.WeakSet[Lease] = weakref.WeakSet()
+        self._cleanups: weakref.WeakSet[Cleanup] = weakref.WeakSet()
         self._mutex = threading.RLock()
+
+    @property
+    def is_inherited(self) -> bool:
+        """The caller is a forked child."""
+        return self.runtime.foreign_owner() == PARENT
+
+    def successor(self, runtime: Runtime) -> Transport:
+        """Replaces this transport for a new owner. Within one process, it takes over the cleanups."""
+        self.runtime.abandon(self)
+        successor = Transport(runtime, self._settings, self._newest)
+        if not self.is_inherited:
+            successor._cleanups.update(self._cleanups)
+        return successor
+
+    def for_cleanup(self) -> Transport:
+        """A transport on which the caller can undo this one's work, even on a later event loop. Raises in a forked child."""
+        if self.is_inherited:
+            self.check_usable()
+        return self._newest() if self.runtime.foreign_owner() else self
 
     def retry(self, kind: Kind = "read", patience: float = ATTEMPT_SECONDS) -> Retry:
         return Retry(monotonic() + self.timeout, kind, patience)
@@ -83,9 +110,9 @@ class Transport:
     async def call(self, name: str, request: Any, retry: Retry | None = None) -> Any:
         return await self._run_in_turn(lambda to, timeout, metadata: to.call(name, request, timeout, metadata), retry or self.retry())
 
-    async def write(self, name: str, request: Any) -> Any:
+    async def write(self, name: str, request: Any, retry: Retry | None = None) -> Any:
         self.check_usable()
-        retry = self.retry("write")
+        retry = retry or self.retry("write")
         while True:
             session = await self._session.get(retry.deadline)
             await session.begin(request.request_id, retry.deadline)
@@ -169,28 +196,25 @@ class Transport:
     async def pause(self, seconds: float, deadline: float) -> None:
         await self.closed.wait_until(min(monotonic() + seconds, deadline))
 
-    def adopt(self, lease: Lease) -> None:
-        """The lease is revoked when the client closes."""
+    def on_close(self, cleanup: Cleanup) -> None:
+        """The cleanup is forgotten when its owner is collected."""
         self.check_usable()
         with self._mutex:
             if self.is_closing:
                 raise Error("the client is closed")
-            self._leases.add(lease)
+            self._cleanups.add(cleanup)
 
     async def close(self) -> None:
         if self.runtime.foreign_owner():
             return
         with self._mutex:
             self.is_closing = True
-            leases = list(self._leases)
-        for lease in leases:
-            lease._is_releasing |= not lease._ended.is_set()
-        for lease in leases:
-            lease._end("was revoked when the client closed")
+            cleanups = list(self._cleanups)
+        for cleanup in cleanups:
+            cleanup.begin()
         try:
-            # This includes those that another caller is still revoking, whose calls end with the connections.
-            for lease in [each for each in leases if each._is_releasing]:
-                if not await lease._revoke_quietly(CLOSE_SECONDS):
+            for cleanup in cleanups:
+                if not await cleanup.finish(self, CLOSE_SECONDS):
                     # The others would only wait for the same outage.
                     break
         finally:

@@ -132,12 +132,14 @@ class View(Handle, MirrorMapping):
     """A read-only mapping of the keys under a prefix, which follows the store by whole revisions. Reading it makes no call.
 
     Keys are bytes, but a lookup also accepts text. During an outage the view keeps its content, and `is_cut_off` is true.
+    It also follows while `on_change` runs, and the changes during one call lead to one more call.
     """
 
     def __init__(self, transport: Transport, prefix: Data, on_change: Callable[[Any], object] | None) -> None:
         Handle.__init__(self, transport)
         MirrorMapping.__init__(self, Mirror(transport, to_bytes(prefix)), transport.runtime)
         self._on_change = on_change
+        self._changed = transport.runtime.signal()
 
     def __hash__(self) -> int:
         """`asyncio.gather` needs it."""
@@ -151,13 +153,21 @@ class View(Handle, MirrorMapping):
 
     async def _start(self) -> None:
         await self._mirror.advance()
-        self._transport.runtime.spawn("view", self._run())
+        if self._on_change:
+            self._transport.runtime.spawn("callback", self._report(self._on_change))
+        self._transport.runtime.spawn("view", self._follow())
 
-    async def _run(self) -> None:
+    async def _follow(self) -> None:
+        while await self._advance():
+            self._changed.set()
+        self._changed.set()
+
+    async def _report(self, on_change: Callable[[Any], object]) -> None:
         while True:
-            if self._on_change:
-                await self._call_back(self._on_change, self)
-            if not await self._advance():
+            await self._call_back(on_change, self)
+            await self._changed.wait_until(math.inf)
+            self._changed = self._transport.runtime.signal()
+            if self._mirror.is_over:
                 return
 
     async def _advance(self) -> bool:

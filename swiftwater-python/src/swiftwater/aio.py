@@ -13,10 +13,11 @@ from ._lease import Lease
 from ._lock import Lock
 from ._registration import Registration
 from ._tasks import Tasks
+from ._transaction import Transaction
 from ._view import Observer, View
 from ._watch import Watch
 
-__all__ = ["Client", "Lease", "Lock", "Members", "Observer", "Registration", "Users", "View", "Watch"]
+__all__ = ["Client", "Lease", "Lock", "Members", "Observer", "Registration", "Transaction", "Users", "View", "Watch"]
 
 
 class Client(_client.Client):
