@@ -1,14 +1,23 @@
 """GET /dark answers with the value of flags/dark, from memory. Usage: uvicorn feature_flags:app"""
 
-from fastapi import FastAPI
-from swiftwater.aio import Client
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 
-app = FastAPI()
-view = Client().view("flags/")
+from fastapi import FastAPI, Request
+from swiftwater.aio import Client, View
+
+
+@asynccontextmanager
+async def lifespan(_: FastAPI) -> AsyncIterator[dict[str, View]]:
+    # A view belongs to one event loop, and each test client has its own.
+    async with Client() as db, db.view("flags/") as flags:
+        yield {"flags": flags}
+
+
+app = FastAPI(lifespan=lifespan)
 
 
 @app.get("/{name}")
-async def flag(name: str) -> dict[str, object]:
-    # Only the first request waits for the cluster.
-    flags = await view
+async def flag(name: str, request: Request) -> dict[str, object]:
+    flags: View = request.state.flags
     return {"value": flags.get(f"flags/{name}"), "may_be_outdated": flags.is_cut_off}

@@ -1,4 +1,4 @@
-"""Eight workers drain jobs/, and record each result once. Usage: job_queue.py HOST:PORT,… [ca=FILE user=NAME password=SECRET]"""
+"""Eight workers drain jobs/, and keep each result for a day. Usage: job_queue.py HOST:PORT,… [ca=FILE user=NAME password=SECRET]"""
 
 import random
 import sys
@@ -14,8 +14,8 @@ def work(db: Client) -> None:
         job = random.choice(jobs)
         with suppress(LockTimeout, LockLost), db.lock(b"locks/" + job, wait=0) as lock:
             if isinstance(task := db.get(job), bytes):
-                result = task.decode().upper()
-                db.transact(txn.delete(job), txn.append_item("results", result), when=[lock.fence])
+                result = txn.set(job.replace(b"jobs/", b"results/", 1), task.decode().upper(), ttl=86400)
+                db.transact(txn.delete(job), result, when=[lock.fence])
 
 
 options: dict[str, Any] = dict(word.split("=", 1) for word in sys.argv[2:])

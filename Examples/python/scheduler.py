@@ -11,4 +11,4 @@ with Client(timeout=None) as db:
         with suppress(LockLost), db.campaign("scheduler", sys.argv[1]) as office:
             while not office.lost.wait(1):
                 # The fence stops a leader that was paused and has been replaced.
-                db.transact(txn.append_item("ticks", f"{sys.argv[1]} {time.time():.0f}"), when=[office.fence])
+                db.transact(txn.set("tick", f"{sys.argv[1]} {time.time():.0f}"), when=[office.fence])

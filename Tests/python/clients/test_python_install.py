@@ -66,8 +66,8 @@ def test_a_job_queue_records_each_job_once_through_kills_freezes_and_a_restart(r
 
         def progress(members):
             with sw.Client([member.endpoint for member in members], ca=ca, cert=cert, key=key) as observer:
-                goal = observer.length("results") + 30
-                eventually(lambda: queue.assert_running() or observer.length("results") >= goal, "the workers go on", pause=0.02)
+                goal = observer.count("results/") + 30
+                eventually(lambda: queue.assert_running() or observer.count("results/") >= goal, "the workers go on", pause=0.02)
 
         for member in cluster.members * 2:
             cluster.cli("transfer-leadership", member.name, "--timeout", "60s")
@@ -79,4 +79,5 @@ def test_a_job_queue_records_each_job_once_through_kills_freezes_and_a_restart(r
         cluster.kill()
         progress(cluster.start().members)
         assert queue.wait_for_exit(300) == 0
-        assert sorted(db.get("results")) == sorted(f"JOB {number}" for number in range(JOBS))
+        results = {entry.key: (entry.value, entry.version) for entry in db.range("results/")}
+        assert results == {b"results/%d" % number: (b"JOB %d" % number, 1) for number in range(JOBS)}
