@@ -147,5 +147,6 @@ def test_the_nginx_example_writes_its_file_at_once_and_keeps_it_when_the_key_is_
 
 
 def test_no_page_is_left_out():
+    """The example of use/testing is itself a test, which test_testing_kit.py runs."""
     names = [f"{folder}/{path.stem}" for folder in ("start", "use") for path in (ROOT / "docs" / folder).glob("*.md")]
-    equal({name for name in names if blocks(page(name), "console") or blocks(page(name), "python")}, set(PAGES))
+    equal({name for name in names if blocks(page(name), "console") or blocks(page(name), "python")}, {*PAGES, "use/testing"})
