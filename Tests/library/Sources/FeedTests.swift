@@ -78,4 +78,19 @@ extension Library {
             await expect(.stopped) { try await client.set("k", to: "w") }
         }
     }
+
+    @Test("A slow loop over follow skips to the newest state")
+    func slowFollower() async throws {
+        try await Cluster.run { _, client in
+            let listings = client.follow("k").makeAsyncIterator()
+            #expect(try await listings.next()?.entries == [])
+            // Each turn makes two states and takes one, so a feed that kept them all would never catch up.
+            try await until {
+                try await client.set("k", to: "skipped")
+                let newest = try await client.set("k", to: "newest")
+                try await Task.sleep(for: .milliseconds(100))
+                return try await listings.next()?.revision == newest
+            }
+        }
+    }
 }

@@ -76,13 +76,31 @@ extension Library {
             #expect(try await leaders.next()??.value == "ann")
             let bob = campaign("bob")
             try await until { try await client.count(.prefix("office/")) == 2 }
+            #expect(!lock.isLost)
             #expect(try await client.set("order", to: "1", if: .held(lock)) != nil)
             try await client.delete(lock.key)
             await expect(.lost) { try await ann.value }
+            #expect(lock.isLost)
             #expect(try await client.set("order", to: "2", if: .held(lock)) == nil)
             #expect(try await leaders.next()??.value == "bob")
             bob.cancel()
             #expect(try await leaders.next() == .some(nil))
+        }
+    }
+
+    @Test("A holder that never yields reads that its time to live has passed, and its next write is not sent")
+    func busyHolder() async throws {
+        try await Cluster.run { cluster, client in
+            await expect(.lost) {
+                try await client.withLock("door", ttl: .seconds(2)) { lock in
+                    cluster.signal(0, SIGSTOP)
+                    while !lock.isLost {}
+                    cluster.signal(0, SIGCONT)
+                    await #expect(throws: CancellationError.self) { try await client.set("late", to: "") }
+                }
+            }
+            let late = try await client.get("late")
+            #expect(late == nil)
         }
     }
 }

@@ -38,4 +38,36 @@ extension Library {
             #expect(error?.message.contains("CERTIFICATE_VERIFY_FAILED") == true, "\(error?.message ?? "")")
         }
     }
+
+    @Test("A setting that cannot work is refused by name, without its secret")
+    func settings() async throws {
+        try await Cluster.run(isSecure: true) { cluster, _ in
+            let certs = cluster.directory + "/certs/"
+            func files(ca: String = "ca.crt", key: String) -> Swiftwater.Options {
+                .init(tls: .init(caFile: certs + ca, certificateFile: certs + "root.crt", keyFile: key))
+            }
+            let cases: [(named: String, endpoint: String, options: Swiftwater.Options)] = [
+                ("token", cluster.endpoints[0], .init(user: .token("SECRET\n"))),
+                ("options.user", "http://ann:SECRET@\(cluster.endpoints[0])", .init()),
+                ("keyFile contains PEM", cluster.endpoints[0], files(key: "-----BEGIN PRIVATE KEY-----\nSECRET")),
+                ("cannot read keyFile", cluster.endpoints[0], files(key: certs + "missing.key")),
+                ("and its key", cluster.endpoints[0], files(key: certs + "n0.key")),
+                ("caFile", cluster.endpoints[0], files(ca: "root.key", key: certs + "root.key")),
+            ]
+            for (named, endpoint, options) in cases {
+                let error = try #require(throws: SwiftwaterError.self) { try Swiftwater(endpoints: [endpoint], options: options) }
+                #expect(error.code == .invalidArgument && error.message.contains(named) && !error.message.contains("SECRET"), "\(error)")
+            }
+        }
+    }
+
+    @Test("A client with a password works while authentication is off")
+    func authenticationOff() async throws {
+        try await Cluster.run { cluster, direct in
+            var options = Cluster.patient
+            options.user = .named("ann", password: "open sesame")
+            _ = try await Swiftwater.withClient(endpoints: cluster.endpoints, options: options) { try await $0.set("k", to: "v") }
+            #expect(try await direct.get("k")?.value == "v")
+        }
+    }
 }

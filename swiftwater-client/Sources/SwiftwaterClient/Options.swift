@@ -27,6 +27,14 @@ extension Swiftwater {
             self.tls = tls
             self.user = user
         }
+
+        func validate() throws {
+            guard timeout > .zero, attemptTimeout > .zero else { throw SwiftwaterError(.invalidArgument, "timeouts must be positive") }
+            if case .token(let token) = user, !token.utf8.allSatisfy({ UInt8(ascii: "!")...UInt8(ascii: "~") ~= $0 }) {
+                let problem = "the token contains a line break, a space or another character that tokens never have"
+                throw SwiftwaterError(.invalidArgument, "\(problem); trim the text that you read it from")
+            }
+        }
     }
 
     /// The proof of a user's identity.
@@ -37,25 +45,27 @@ extension Swiftwater {
         case token(String)
     }
 
-    /// The authority that the client trusts, and the certificate that it shows. Files are PEM, and are read again after a failure.
+    /// The authority that the client trusts, and the certificate that it shows.
+    ///
+    /// Files are PEM, and are read again for each connection. While they are unusable, the client keeps the last usable set.
     public struct TLS: Sendable {
-        let security: HTTP2ClientTransport.Posix.TransportSecurity
+        enum Source {
+            case files(caFile: String, identity: (certificateFile: String, keyFile: String)?)
+            case custom(HTTP2ClientTransport.Posix.TransportSecurity)
+        }
+
+        let source: Source
 
         /// TLS without a client certificate, for a user with a password or a token.
-        public init(caFile: String) {
-            security = .tls { $0.trustRoots = .certificates([.file(path: caFile, format: .pem)]) }
-        }
+        public init(caFile: String) { source = .files(caFile: caFile, identity: nil) }
 
         /// Mutual TLS, with the files that `swiftwater certs` makes.
         public init(caFile: String, certificateFile: String, keyFile: String) {
-            security = .mTLS(certificateChain: [.file(path: certificateFile, format: .pem)], privateKey: .file(path: keyFile, format: .pem))
-            {
-                $0.trustRoots = .certificates([.file(path: caFile, format: .pem)])
-            }
+            source = .files(caFile: caFile, identity: (certificateFile, keyFile))
         }
 
         /// Any settings of grpc-swift, such as certificates in memory or a certificate reloader.
-        public init(_ security: HTTP2ClientTransport.Posix.TransportSecurity) { self.security = security }
+        public init(_ security: HTTP2ClientTransport.Posix.TransportSecurity) { source = .custom(security) }
     }
 }
 #endif

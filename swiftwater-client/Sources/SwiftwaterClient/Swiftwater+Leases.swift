@@ -25,25 +25,37 @@ extension Swiftwater {
     public func withLease<Result: Sendable>(
         ttl: Duration = .seconds(10), _ body: @escaping @Sendable (Lease) async throws -> Result
     ) async throws -> Result {
-        try await leaseScopes.run { awaitStop in try await holdLease(ttl: ttl, until: awaitStop, body) }
+        try await holdLease(ttl: ttl) { lease, _ in try await body(lease) }
     }
 
-    private func holdLease<Result: Sendable>(
-        ttl: Duration, until awaitStop: @escaping @Sendable () async throws -> Void,
-        _ body: @escaping @Sendable (Lease) async throws -> Result
+    func holdLease<Result: Sendable>(
+        ttl: Duration, _ body: @escaping @Sendable (Lease, LeaseHolder) async throws -> Result
     ) async throws -> Result {
-        let (granted, sent) = try await call(RPC.grant, .with { $0.ttlMs = ttl.asTimeToLive }, Retry(options))
-        let lease = Lease(id: granted.id)
-        let expiry = Watchdog(deadline: sent + ttl, error: SwiftwaterError(.lost, "lease \(lease.id) was not renewed for \(ttl)"))
-        do {
-            let result = try await supervised(by: [awaitStop, expiry.run, { try await self.keepAlive(lease, ttl, sent, expiry) }]) {
-                try await body(lease)
+        try await leaseScopes.run { awaitStop in
+            let (granted, sent) = try await call(RPC.grant, .with { $0.ttlMs = ttl.asTimeToLive }, Retry(options))
+            let lease = Lease(id: granted.id)
+            let expiry = Watchdog(deadline: sent + ttl, error: SwiftwaterError(.lost, "lease \(lease.id) was not renewed for \(ttl)"))
+            let holder = LeaseHolder(expiry: expiry)
+            @Sendable func renewUntilLost() async throws {
+                do {
+                    try await keepAlive(lease, ttl, sent, expiry)
+                } catch let error as SwiftwaterError {
+                    holder.markLost()
+                    throw error
+                }
             }
-            await release(lease, ttl)
-            return result
-        } catch {
-            if !expiry.hasExpired { await release(lease, ttl) }
-            throw error
+            do {
+                let result = try await supervised(by: [awaitStop, expiry.run, renewUntilLost]) {
+                    try await holder.run { try await body(lease, holder) }
+                }
+                try expiry.check()
+                await release(lease, ttl)
+                return result
+            } catch {
+                try expiry.check()
+                await release(lease, ttl)
+                throw error
+            }
         }
     }
 
@@ -85,7 +97,7 @@ extension Swiftwater {
             let (response, sent) = try await persisting { try await call(RPC.keepAlive, .with { $0.id = lease.id }, Retry(options)) }
             guard response.ttlMs > 0 else { throw SwiftwaterError(.lost, "lease \(lease.id) has ended") }
             renewed = sent
-            expiry.postpone(to: sent + ttl)
+            try expiry.postpone(to: sent + ttl)
         }
     }
 

@@ -23,8 +23,14 @@ extension Swiftwater {
 
     /// Streams the content of a small range: first as it is, then whenever it changes.
     ///
-    /// The feed may skip intermediate states. In return it outlives compaction and a replaced store, by reading the range again.
+    /// The feed may skip intermediate states: it keeps reading while the loop is busy, and each turn gets the newest state. It outlives
+    /// compaction and a replaced store, by reading the range again.
     public func follow(_ range: KeyRange) -> Feed<Listing> {
+        Feed(keepsOnlyNewest: true, produce: listings(of: range).produce)
+    }
+
+    /// Like ``follow(_:)``, but a slow loop makes the member wait.
+    func listings(of range: KeyRange) -> Feed<Listing> {
         Feed { send in
             try await persisting(through: [.unavailable, .resourceExhausted, .outOfRange]) {
                 var listing = try await self.list(range)

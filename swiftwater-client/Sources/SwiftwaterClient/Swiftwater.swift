@@ -24,21 +24,20 @@ public final class Swiftwater: Sendable {
     /// The position in `members` at which the next call starts.
     let preferred = Atomic(0)
     let session = Cached<Session>()
-    let token = Cached<String>()
+    let token = Cached<String?>()
     let leaseScopes = LeaseScopes()
 
-    /// Makes a client without connecting.
+    /// Makes a client without connecting. Throws ``SwiftwaterError/Code/invalidArgument`` for a setting that cannot work.
     ///
     /// - Parameters:
     ///   - endpoints: The members as `host:port`, `[IPv6]:port` or URLs, in the order in which to try them. Name all of them.
     ///   - options: Timeouts, TLS and the user.
     public init(endpoints: [String], options: Options = Options()) throws {
         guard !endpoints.isEmpty else { throw SwiftwaterError(.invalidArgument, "name at least one endpoint") }
-        guard options.timeout > .zero, options.attemptTimeout > .zero else {
-            throw SwiftwaterError(.invalidArgument, "timeouts must be positive")
-        }
+        try options.validate()
         self.options = options
-        members = try endpoints.map { try Member(endpoint: $0, options: options) }
+        let tls = try TLSLoader(options.tls)
+        members = try endpoints.map { try Member(endpoint: $0, options: options, tls: tls) }
         telemetry = Telemetry(options: options)
     }
 

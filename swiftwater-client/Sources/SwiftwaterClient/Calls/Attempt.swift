@@ -74,9 +74,9 @@ final class Attempt: Sendable {
             try await supervised(by: [silence.run]) {
                 try await self.exchange(method, request, timeout: nil) { response in
                     self.madeProgress.store(true, ordering: .relaxed)
-                    silence.postpone(to: nil)
+                    try silence.postpone(to: nil)
                     try await receive(response)
-                    silence.postpone(to: .now + Self.streamSilence)
+                    try silence.postpone(to: .now + Self.streamSilence)
                 }
             }
         } catch {

@@ -9,6 +9,8 @@ final class Connection: Sendable {
     /// The part that the transport shares. A reference to the connection itself would keep it open.
     final class State: Sendable {
         let unaryCalls = Atomic(0)
+        /// A TCP connection has ended. gRPC would open the next one with the same certificates.
+        let hasDisconnected = Atomic(false)
         /// The address that the connection tries first, if the endpoint is a name.
         let address: Mutex<String?>
 
@@ -20,7 +22,7 @@ final class Connection: Sendable {
     let created = Instant.now
     private let lifetime = AsyncStream<Void>.makeStream()
 
-    init(to target: any ResolvableTarget, after previous: Connection?, options: Swiftwater.Options) throws {
+    init(to target: any ResolvableTarget, after previous: Connection?, options: Swiftwater.Options, tls: TLSLoader) throws {
         let previousAddress = previous?.state.address.withLock { $0 }
         let state = State(address: previousAddress)
         let config = HTTP2ClientTransport.Posix.Config.defaults {
@@ -40,7 +42,7 @@ final class Connection: Sendable {
         var resolvers = NameResolverRegistry.defaults
         resolvers.removeFactory(ofType: NameResolvers.DNS.self)
         resolvers.registerFactory(RotatingResolver(previousAddress: previousAddress, state: state))
-        let security = options.tls?.security ?? .plaintext
+        let security = tls.current()
         self.state = state
         grpc = GRPCClient(
             transport: try .http2NIOPosix(target: target, transportSecurity: security, config: config, resolverRegistry: resolvers))
@@ -78,12 +80,17 @@ private struct RotatingResolver: NameResolverFactory {
     }
 }
 
-/// Closes a connection on which nothing arrives, so that its streams move on.
+/// Closes a connection on which nothing arrives, so that its streams move on. Also records the end of a connection.
 private final class SilenceHandler: ChannelInboundHandler {
     typealias InboundIn = NIOAny
     private let state: Connection.State
 
     init(_ state: Connection.State) { self.state = state }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        state.hasDisconnected.store(true, ordering: .relaxed)
+        context.fireChannelInactive()
+    }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         guard event is IdleStateHandler.IdleStateEvent else { return context.fireUserInboundEventTriggered(event) }

@@ -13,20 +13,30 @@ final class Member: Sendable {
     let isFailing = Atomic(false)
     let hasAnswered = Atomic(false)
     private let options: Swiftwater.Options
+    private let tls: TLSLoader
     private let target: any ResolvableTarget & Sendable
     private let current: Mutex<Connection>
     private let transports = AsyncStream<@Sendable () async throws -> Void>.makeStream()
 
-    var connection: Connection { current.withLock { $0 } }
+    var connection: Connection {
+        let last = current.withLock { $0 }
+        guard options.tls != nil, last.state.hasDisconnected.load(ordering: .relaxed) else { return last }
+        replace(last)
+        return current.withLock { $0 }
+    }
 
-    init(endpoint: String, options: Swiftwater.Options) throws {
+    init(endpoint: String, options: Swiftwater.Options, tls: TLSLoader) throws {
+        guard !endpoint.contains("@") else {
+            throw SwiftwaterError(.invalidArgument, "an endpoint contains a user or a password; set options.user instead")
+        }
         guard options.tls != nil || !endpoint.lowercased().hasPrefix("https://") else {
             throw SwiftwaterError(.invalidArgument, "the endpoint '\(endpoint)' requires TLS; set options.tls")
         }
         self.endpoint = endpoint
         self.options = options
+        self.tls = tls
         target = try Self.target(endpoint)
-        let first = try Connection(to: target, after: nil, options: options)
+        let first = try Connection(to: target, after: nil, options: options, tls: tls)
         current = Mutex(first)
         transports.continuation.yield(first.run)
     }
@@ -43,8 +53,8 @@ final class Member: Sendable {
     func replace(_ failed: Connection) {
         current.withLock { current in
             guard current === failed, failed.created + Self.shortestConnection <= .now else { return }
-            // If the TLS files are unreadable by now, the old connection keeps reconnecting with what it has read.
-            guard let next = try? Connection(to: target, after: failed, options: options) else { return }
+            // If custom TLS settings name files that are unreadable by now, the old connection keeps reconnecting with what it has read.
+            guard let next = try? Connection(to: target, after: failed, options: options, tls: tls) else { return }
             current = next
             transports.continuation.yield(next.run)
         }
@@ -54,7 +64,7 @@ final class Member: Sendable {
         guard let parts = endpoint.wholeMatch(of: #/(?i:https?://)?(?:\[(.+)\]|([\w.-]+)):(\d+)/?/#),
             let host = (parts.1 ?? parts.2).map(String.init),
             let port = Int(parts.3), (1...65535).contains(port)
-        else { throw SwiftwaterError(.invalidArgument, "the endpoint '\(endpoint)' is not host:port") }
+        else { throw SwiftwaterError(.invalidArgument, "the endpoint '\(endpoint)' is not one host:port or [IPv6]:port") }
         // A DNS target would put an IP address into TLS's server name, which RFC 6066 forbids.
         switch try? NIOCore.SocketAddress(ipAddress: host, port: port) {
         case .v4: return ResolvableTargets.IPv4.ipv4(address: host, port: port)

@@ -17,8 +17,10 @@ extension Swiftwater {
     }
 
     /// Makes a write in the client's session, which applies it once however often it is sent (Raft dissertation 6.3).
-    func write<Request: WriteRequest, Response>(_ method: RPC.Method<Request, Response>, _ request: Request) async throws -> Response {
-        let retry = Retry(options, isWrite: true)
+    func write<Request: WriteRequest, Response>(
+        _ method: RPC.Method<Request, Response>, _ request: Request, deadline: Instant? = nil
+    ) async throws -> Response {
+        let retry = Retry(options, isWrite: true, deadline: deadline)
         return try await telemetry.measure(method.descriptor) {
             while true {
                 let current = try await session.value(until: retry.deadline) {
@@ -84,7 +86,7 @@ extension Swiftwater {
     }
 
     private func checkInterruption() throws {
-        try Task.checkCancellation()
+        try LeaseHolder.checkCancellation()
         guard phase.withLock({ $0 != .stopped }) else { throw SwiftwaterError.stopped }
     }
 
@@ -116,7 +118,12 @@ extension Swiftwater {
                     $0.user = name
                     $0.password = password
                 }
-                return try await call(RPC.signIn, request, Retry(anonymous, deadline: retry.deadline)).response.token
+                do {
+                    return try await call(RPC.signIn, request, Retry(anonymous, deadline: retry.deadline)).response.token
+                } catch let error as SwiftwaterError where error.code == .failedPrecondition {
+                    // Authentication is off.
+                    return nil
+                }
             }
         }
     }

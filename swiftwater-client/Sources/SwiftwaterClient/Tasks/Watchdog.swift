@@ -13,10 +13,19 @@ final class Watchdog: Sendable {
         self.error = error
     }
 
-    var hasExpired: Bool { deadline.withLock { $0.map { $0 <= .now } ?? false } }
+    var hasExpired: Bool { deadline.withLock { Self.hasPassed($0) } }
 
-    /// Nil suspends the watchdog.
-    func postpone(to instant: Instant?) { deadline.withLock { $0 = instant } }
+    func check() throws { if hasExpired { throw error } }
+
+    /// Nil suspends the watchdog. Throws if the deadline has passed, because `run` may have thrown already.
+    func postpone(to instant: Instant?) throws {
+        try deadline.withLock { deadline in
+            if Self.hasPassed(deadline) { throw error }
+            deadline = instant
+        }
+    }
+
+    private static func hasPassed(_ deadline: Instant?) -> Bool { deadline.map { $0 <= .now } ?? false }
 
     func run() async throws {
         while !hasExpired { try await Task.sleep(until: deadline.withLock { $0 } ?? .now + .seconds(1)) }
