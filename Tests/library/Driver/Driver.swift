@@ -6,13 +6,14 @@ import Synchronization
 private struct Settings: Decodable {
     let endpoints: [String]
     let timeout: Double
-    let ca, cert, key, user, password: String?
+    let ca, cert, key, user, password, token: String?
 
     var options: Swiftwater.Options {
         var options = Swiftwater.Options(timeout: .seconds(timeout))
         if let ca { options.tls = .init(caFile: ca) }
         if let ca, let cert, let key { options.tls = .init(caFile: ca, certificateFile: cert, keyFile: key) }
         if let user, let password { options.user = .named(user, password: password) }
+        if let token { options.user = .token(token) }
         return options
     }
 }
@@ -20,10 +21,23 @@ private struct Settings: Decodable {
 private struct Command: Decodable {
     let id: Int
     let op: String
-    let key, value, prefix, name: String?
+    let key, value, prefix, name, source: String?
     let from: Revision?
     let ttl: Double?
-    let target: Int?
+    let amount, most, least: Int?
+    let `break`: Bool?
+    let target: Target?
+
+    /// Another command, or the key that a transfer credits.
+    struct Target: Decodable {
+        let id: Int
+        let key: String
+
+        init(from decoder: any Decoder) throws {
+            id = (try? Int(from: decoder)) ?? 0
+            key = (try? String(from: decoder)) ?? ""
+        }
+    }
 
     func say(_ fields: [String: Any?]) {
         var line = fields.mapValues { $0 ?? NSNull() }
@@ -41,7 +55,9 @@ private let output = Mutex(FileHandle.standardOutput)
 
 /// Runs the Swift library for the scenarios that all clients share. Tests/python/clients/client_drivers.py has the protocol.
 @main private final class Driver: Sendable {
-    private let client: Swiftwater
+    /// Every command reports settings that the library has refused.
+    private let made: Result<Swiftwater, any Error>
+    private var client: Swiftwater { get throws { try made.get() } }
     private let running: Task<Void, any Error>
     private let tasks = Mutex<[Int: Task<Void, Never>]>([:])
     private let releases = Mutex<[Int: AsyncStream<Void>.Continuation]>([:])
@@ -52,9 +68,9 @@ private let output = Mutex(FileHandle.standardOutput)
         while let line = readLine() { driver.start(try JSONDecoder().decode(Command.self, from: Data(line.utf8))) }
     }
 
-    private init(_ settings: Settings) throws {
-        client = try Swiftwater(endpoints: settings.endpoints, options: settings.options)
-        running = Task { [client] in try await client.run() }
+    private init(_ settings: Settings) {
+        made = Result { try Swiftwater(endpoints: settings.endpoints, options: settings.options) }
+        running = Task { [made] in try await made.get().run() }
     }
 
     private func start(_ command: Command) {
@@ -68,7 +84,8 @@ private let output = Mutex(FileHandle.standardOutput)
         tasks.withLock { $0[command.id] = task }
     }
 
-    private func perform(_ command: Command) async throws -> String? {
+    private func perform(_ command: Command) async throws -> Any? {
+        let client = try client
         let key = Key(command.key ?? "")
         let value = command.value ?? ""
         let range = KeyRange.prefix(Key(command.prefix ?? ""))
@@ -96,12 +113,26 @@ private let output = Mutex(FileHandle.standardOutput)
             for try await holder in client.holders(of: command.name ?? "") {
                 command.say(["event": "leader", "value": holder?.value.string])
             }
+        case "transfer":
+            try await transfer(command)
+        case "claim":
+            return try await client.atomically { tx in
+                guard try await tx.range(range).count < command.most ?? 0 else { return false }
+                try tx.set(key, to: "")
+                return true
+            }
+        case "leave":
+            return try await client.atomically { tx in
+                guard try await tx.range(range).count > command.least ?? 0 else { return false }
+                try tx.delete(key)
+                return true
+            }
         case "lock":
             try await hold(command)
         case "release":
-            releases.withLock { $0[command.target ?? 0] }?.finish()
+            releases.withLock { $0[command.target?.id ?? 0] }?.finish()
         case "cancel":
-            tasks.withLock { $0[command.target ?? 0] }?.cancel()
+            tasks.withLock { $0[command.target?.id ?? 0] }?.cancel()
         case "close":
             running.cancel()
             try await running.value
@@ -111,11 +142,25 @@ private let output = Mutex(FileHandle.standardOutput)
         return nil
     }
 
+    private func transfer(_ command: Command) async throws {
+        let amount = command.amount ?? 0
+        try await client.atomically { tx in
+            for (key, change) in [(Key(command.source ?? ""), -amount), (Key(command.target?.key ?? ""), amount)] {
+                let balance = try await tx.get(key)?.string.flatMap { Int($0) } ?? 0
+                try tx.set(key, to: "\(balance + change)")
+            }
+        }
+    }
+
     private func hold(_ command: Command) async throws {
         let (released, release) = AsyncStream<Void>.makeStream()
         releases.withLock { $0[command.id] = release }
         try await client.withLock(command.name ?? "", value: Value(command.value ?? ""), ttl: .seconds(command.ttl ?? 10)) { lock in
             command.say(["event": "held", "token": lock.token, "key": "\(lock.key)"])
+            if command.break == true {
+                try await self.client.delete(lock.key)
+                return
+            }
             for await _ in released {}
             // The library reports a loss by cancelling the block.
             if Task.isCancelled { command.say(["event": "lost"]) }

@@ -29,6 +29,14 @@ public enum KeyRange: Sendable, Hashable, ExpressibleByStringInterpolation {
     case span(Key, before: Key)
 
     public init(stringLiteral text: String) { self = .key(Key(text)) }
+
+    func contains(_ key: Key) -> Bool {
+        switch self {
+        case .key(let only): key == only
+        case .prefix(let prefix): key.data.starts(with: prefix.data)
+        case .span(let start, let end): start <= key && (end.data.isEmpty || key < end)
+        }
+    }
 }
 
 /// A message that names a key, a prefix or a span.
