@@ -16,6 +16,7 @@ import pytest
 import python_package
 from expect import eventually
 from manual_pages import blocks, page
+from npm_project import install_tarball
 from rig import ROOT, Rig
 from up import is_running, wait_until_gone
 
@@ -40,10 +41,7 @@ def settings(rig, monkeypatch):
 def project():
     """A folder with the npm tarball installed."""
     with Rig() as rig:
-        pack = "import pathlib, npm_package as n; pathlib.Path('p.tgz').write_bytes(n.make('1.2.3', pathlib.Path.cwd()))"
-        rig.run(sys.executable, "-c", pack, env={"PYTHONPATH": ROOT / "packaging/tools"}, status=0)
-        (rig.directory / "package.json").write_text("{}")
-        rig.run("npm", "install", "--offline", "--no-audit", "--cache=cache", "p.tgz", status=0)
+        install_tarball(rig, "1.2.3", {})
         yield rig.directory
 
 

@@ -4,12 +4,12 @@ import json
 import os
 import re
 import shutil
-import sys
 
 import pytest
 from expect import eventually
 from manual_pages import blocks, page
 from members import Daemon
+from npm_project import install_tarball
 from rig import ROOT, Rig, free_address
 from tls import SecureCluster
 
@@ -23,10 +23,7 @@ TOOL = ROOT / "scripts/typescript"
 def project():
     """A folder outside the checkout, with the tarball installed and the examples compiled against it."""
     with Rig() as rig:
-        pack = "import pathlib, npm_package as n; pathlib.Path('p.tgz').write_bytes(n.make('1.2.3+4.05', pathlib.Path.cwd()))"
-        rig.run(sys.executable, "-c", pack, env={"PYTHONPATH": ROOT / "packaging/tools"}, status=0)
-        (rig.directory / "package.json").write_text('{"type": "module"}')
-        rig.run("npm", "install", "--offline", "--no-audit", "--cache=cache", "p.tgz", status=0)
+        install_tarball(rig, "1.2.3+4.05", {"type": "module"})
         for path in CALLS, DISCOVERY:
             shutil.copy(path, rig.directory)
         (rig.directory / "manual.ts").write_text(*blocks(page("use/typescript"), "ts"))
