@@ -158,6 +158,30 @@ class GetResponse(_message.Message):
     version: int
     def __init__(self, value: _Optional[_Union[Value, _Mapping]] = ..., revision: _Optional[int] = ..., created: _Optional[int] = ..., version: _Optional[int] = ..., lease: _Optional[int] = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ...) -> None: ...
 
+class IncrementRequest(_message.Message):
+    __slots__ = ["by", "key", "max", "min", "request_id", "ttl_ms"]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    MAX_FIELD_NUMBER: _ClassVar[int]
+    MIN_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    by: int
+    key: bytes
+    max: int
+    min: int
+    request_id: RequestId
+    ttl_ms: int
+    def __init__(self, key: _Optional[bytes] = ..., by: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., min: _Optional[int] = ..., max: _Optional[int] = ..., request_id: _Optional[_Union[RequestId, _Mapping]] = ...) -> None: ...
+
+class IncrementResponse(_message.Message):
+    __slots__ = ["revision", "value"]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    revision: int
+    value: int
+    def __init__(self, value: _Optional[int] = ..., revision: _Optional[int] = ...) -> None: ...
+
 class KeySpan(_message.Message):
     __slots__ = ["end", "start"]
     END_FIELD_NUMBER: _ClassVar[int]
@@ -207,11 +231,12 @@ class KeysResponse(_message.Message):
     def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., revision: _Optional[int] = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ...) -> None: ...
 
 class Operation(_message.Message):
-    __slots__ = ["append", "delete", "delete_range", "get", "keys", "ping", "range", "set", "strlen", "transact"]
+    __slots__ = ["append", "delete", "delete_range", "get", "increment", "keys", "ping", "range", "set", "strlen", "transact"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
     DELETE_FIELD_NUMBER: _ClassVar[int]
     DELETE_RANGE_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
+    INCREMENT_FIELD_NUMBER: _ClassVar[int]
     KEYS_FIELD_NUMBER: _ClassVar[int]
     PING_FIELD_NUMBER: _ClassVar[int]
     RANGE_FIELD_NUMBER: _ClassVar[int]
@@ -222,20 +247,22 @@ class Operation(_message.Message):
     delete: DeleteRequest
     delete_range: DeleteRangeRequest
     get: GetRequest
+    increment: IncrementRequest
     keys: KeysRequest
     ping: PingRequest
     range: RangeRequest
     set: SetRequest
     strlen: StrlenRequest
     transact: TransactRequest
-    def __init__(self, ping: _Optional[_Union[PingRequest, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., set: _Optional[_Union[SetRequest, _Mapping]] = ..., strlen: _Optional[_Union[StrlenRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., append: _Optional[_Union[AppendRequest, _Mapping]] = ..., keys: _Optional[_Union[KeysRequest, _Mapping]] = ..., transact: _Optional[_Union[TransactRequest, _Mapping]] = ..., range: _Optional[_Union[RangeRequest, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRangeRequest, _Mapping]] = ...) -> None: ...
+    def __init__(self, ping: _Optional[_Union[PingRequest, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., set: _Optional[_Union[SetRequest, _Mapping]] = ..., strlen: _Optional[_Union[StrlenRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., append: _Optional[_Union[AppendRequest, _Mapping]] = ..., keys: _Optional[_Union[KeysRequest, _Mapping]] = ..., transact: _Optional[_Union[TransactRequest, _Mapping]] = ..., range: _Optional[_Union[RangeRequest, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRangeRequest, _Mapping]] = ..., increment: _Optional[_Union[IncrementRequest, _Mapping]] = ...) -> None: ...
 
 class OperationResult(_message.Message):
-    __slots__ = ["append", "delete", "delete_range", "get", "keys", "ping", "range", "set", "strlen", "transact"]
+    __slots__ = ["append", "delete", "delete_range", "get", "increment", "keys", "ping", "range", "set", "strlen", "transact"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
     DELETE_FIELD_NUMBER: _ClassVar[int]
     DELETE_RANGE_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
+    INCREMENT_FIELD_NUMBER: _ClassVar[int]
     KEYS_FIELD_NUMBER: _ClassVar[int]
     PING_FIELD_NUMBER: _ClassVar[int]
     RANGE_FIELD_NUMBER: _ClassVar[int]
@@ -246,13 +273,14 @@ class OperationResult(_message.Message):
     delete: DeleteResponse
     delete_range: DeleteRangeResponse
     get: GetResponse
+    increment: IncrementResponse
     keys: KeysResponse
     ping: PingResponse
     range: RangeResponse
     set: SetResponse
     strlen: StrlenResponse
     transact: TransactResponse
-    def __init__(self, ping: _Optional[_Union[PingResponse, _Mapping]] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., set: _Optional[_Union[SetResponse, _Mapping]] = ..., strlen: _Optional[_Union[StrlenResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., append: _Optional[_Union[AppendResponse, _Mapping]] = ..., keys: _Optional[_Union[KeysResponse, _Mapping]] = ..., transact: _Optional[_Union[TransactResponse, _Mapping]] = ..., range: _Optional[_Union[RangeResponse, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRangeResponse, _Mapping]] = ...) -> None: ...
+    def __init__(self, ping: _Optional[_Union[PingResponse, _Mapping]] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., set: _Optional[_Union[SetResponse, _Mapping]] = ..., strlen: _Optional[_Union[StrlenResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., append: _Optional[_Union[AppendResponse, _Mapping]] = ..., keys: _Optional[_Union[KeysResponse, _Mapping]] = ..., transact: _Optional[_Union[TransactResponse, _Mapping]] = ..., range: _Optional[_Union[RangeResponse, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRangeResponse, _Mapping]] = ..., increment: _Optional[_Union[IncrementResponse, _Mapping]] = ...) -> None: ...
 
 class PingRequest(_message.Message):
     __slots__ = []
@@ -263,6 +291,28 @@ class PingResponse(_message.Message):
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     message: str
     def __init__(self, message: _Optional[str] = ...) -> None: ...
+
+class ProgressRequest(_message.Message):
+    __slots__ = ["after_revision", "key", "prefix", "span"]
+    AFTER_REVISION_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    SPAN_FIELD_NUMBER: _ClassVar[int]
+    after_revision: int
+    key: bytes
+    prefix: bytes
+    span: KeySpan
+    def __init__(self, key: _Optional[bytes] = ..., prefix: _Optional[bytes] = ..., span: _Optional[_Union[KeySpan, _Mapping]] = ..., after_revision: _Optional[int] = ...) -> None: ...
+
+class ProgressResponse(_message.Message):
+    __slots__ = ["cluster_id", "last_change", "revision"]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    LAST_CHANGE_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: int
+    last_change: int
+    revision: int
+    def __init__(self, revision: _Optional[int] = ..., last_change: _Optional[int] = ..., cluster_id: _Optional[int] = ...) -> None: ...
 
 class RangeRequest(_message.Message):
     __slots__ = ["at_revision", "consistency", "count_only", "key", "keys_only", "limit", "prefix", "span", "start_after"]

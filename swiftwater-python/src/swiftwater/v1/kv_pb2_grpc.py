@@ -44,6 +44,11 @@ class KVStub(object):
                 request_serializer=swiftwater_dot_v1_dot_kv__pb2.AppendRequest.SerializeToString,
                 response_deserializer=swiftwater_dot_v1_dot_kv__pb2.AppendResponse.FromString,
                 )
+        self.Increment = channel.unary_unary(
+                '/swiftwater.v1.KV/Increment',
+                request_serializer=swiftwater_dot_v1_dot_kv__pb2.IncrementRequest.SerializeToString,
+                response_deserializer=swiftwater_dot_v1_dot_kv__pb2.IncrementResponse.FromString,
+                )
         self.Keys = channel.unary_stream(
                 '/swiftwater.v1.KV/Keys',
                 request_serializer=swiftwater_dot_v1_dot_kv__pb2.KeysRequest.SerializeToString,
@@ -63,6 +68,11 @@ class KVStub(object):
                 '/swiftwater.v1.KV/Watch',
                 request_serializer=swiftwater_dot_v1_dot_kv__pb2.WatchRequest.SerializeToString,
                 response_deserializer=swiftwater_dot_v1_dot_kv__pb2.WatchResponse.FromString,
+                )
+        self.Progress = channel.unary_unary(
+                '/swiftwater.v1.KV/Progress',
+                request_serializer=swiftwater_dot_v1_dot_kv__pb2.ProgressRequest.SerializeToString,
+                response_deserializer=swiftwater_dot_v1_dot_kv__pb2.ProgressResponse.FromString,
                 )
         self.Compact = channel.unary_unary(
                 '/swiftwater.v1.KV/Compact',
@@ -117,6 +127,15 @@ class KVServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Increment(self, request, context):
+        """Adds to a counter: data that is a signed 64-bit integer in decimal. A missing key counts as 0. FAILED_PRECONDITION, with nothing
+        changed, for any other value (reason `notCounter`), or a sum that is out of bounds (`counterOutOfBounds`). It needs the rights to
+        read and write the key. Until the upgrade to 0.6.0 is finalized, it fails with FAILED_PRECONDITION and the reason `notFinalized`.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Keys(self, request, context):
         """Keys in byte order, in as many messages as it takes: one moment of the store, however long the stream lasts.
         The first message comes also when no key fits.
@@ -150,6 +169,14 @@ class KVServicer(object):
         """Tells of changes as they happen, or from a revision of the past on: in order, each once, all of one revision together. Any
         member serves it from its own store. The first message comes at once. To go on after a stream has ended, with any member: ask for
         the revision after the last `revision` that was heard.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Progress(self, request, context):
+        """Tells how far a watch must come to have every write that was acknowledged before this call. Any member answers, not only the one
+        that serves the watch. Needs a quorum. OUT_OF_RANGE if the changes after `after_revision` are compacted.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -196,6 +223,11 @@ def add_KVServicer_to_server(servicer, server):
                     request_deserializer=swiftwater_dot_v1_dot_kv__pb2.AppendRequest.FromString,
                     response_serializer=swiftwater_dot_v1_dot_kv__pb2.AppendResponse.SerializeToString,
             ),
+            'Increment': grpc.unary_unary_rpc_method_handler(
+                    servicer.Increment,
+                    request_deserializer=swiftwater_dot_v1_dot_kv__pb2.IncrementRequest.FromString,
+                    response_serializer=swiftwater_dot_v1_dot_kv__pb2.IncrementResponse.SerializeToString,
+            ),
             'Keys': grpc.unary_stream_rpc_method_handler(
                     servicer.Keys,
                     request_deserializer=swiftwater_dot_v1_dot_kv__pb2.KeysRequest.FromString,
@@ -215,6 +247,11 @@ def add_KVServicer_to_server(servicer, server):
                     servicer.Watch,
                     request_deserializer=swiftwater_dot_v1_dot_kv__pb2.WatchRequest.FromString,
                     response_serializer=swiftwater_dot_v1_dot_kv__pb2.WatchResponse.SerializeToString,
+            ),
+            'Progress': grpc.unary_unary_rpc_method_handler(
+                    servicer.Progress,
+                    request_deserializer=swiftwater_dot_v1_dot_kv__pb2.ProgressRequest.FromString,
+                    response_serializer=swiftwater_dot_v1_dot_kv__pb2.ProgressResponse.SerializeToString,
             ),
             'Compact': grpc.unary_unary_rpc_method_handler(
                     servicer.Compact,
@@ -334,6 +371,23 @@ class KV(object):
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 
     @staticmethod
+    def Increment(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/swiftwater.v1.KV/Increment',
+            swiftwater_dot_v1_dot_kv__pb2.IncrementRequest.SerializeToString,
+            swiftwater_dot_v1_dot_kv__pb2.IncrementResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
     def Keys(request,
             target,
             options=(),
@@ -398,6 +452,23 @@ class KV(object):
         return grpc.experimental.unary_stream(request, target, '/swiftwater.v1.KV/Watch',
             swiftwater_dot_v1_dot_kv__pb2.WatchRequest.SerializeToString,
             swiftwater_dot_v1_dot_kv__pb2.WatchResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Progress(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/swiftwater.v1.KV/Progress',
+            swiftwater_dot_v1_dot_kv__pb2.ProgressRequest.SerializeToString,
+            swiftwater_dot_v1_dot_kv__pb2.ProgressResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

@@ -1,4 +1,5 @@
 # mypy: ignore-errors
+from swiftwater.v1 import kv_pb2 as _kv_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -95,3 +96,31 @@ class LeaseTimeToLiveResponse(_message.Message):
     more: bool
     ttl_ms: int
     def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., left_ms: _Optional[int] = ..., keys: _Optional[_Iterable[bytes]] = ..., more: bool = ...) -> None: ...
+
+class LockRequest(_message.Message):
+    __slots__ = ["lease", "name", "value"]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    lease: int
+    name: bytes
+    value: _kv_pb2.Value
+    def __init__(self, name: _Optional[bytes] = ..., lease: _Optional[int] = ..., value: _Optional[_Union[_kv_pb2.Value, _Mapping]] = ...) -> None: ...
+
+class LockResponse(_message.Message):
+    __slots__ = ["blocking_key", "cluster_id", "held", "key", "obstacle", "revision", "token"]
+    BLOCKING_KEY_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    OBSTACLE_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    blocking_key: bytes
+    cluster_id: int
+    held: bool
+    key: bytes
+    obstacle: str
+    revision: int
+    token: int
+    def __init__(self, held: bool = ..., key: _Optional[bytes] = ..., token: _Optional[int] = ..., revision: _Optional[int] = ..., cluster_id: _Optional[int] = ..., blocking_key: _Optional[bytes] = ..., obstacle: _Optional[str] = ...) -> None: ...

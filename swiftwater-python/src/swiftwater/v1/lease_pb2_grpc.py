@@ -39,6 +39,11 @@ class LeaseStub(object):
                 request_serializer=swiftwater_dot_v1_dot_lease__pb2.LeaseListRequest.SerializeToString,
                 response_deserializer=swiftwater_dot_v1_dot_lease__pb2.LeaseListResponse.FromString,
                 )
+        self.Lock = channel.unary_stream(
+                '/swiftwater.v1.Lease/Lock',
+                request_serializer=swiftwater_dot_v1_dot_lease__pb2.LockRequest.SerializeToString,
+                response_deserializer=swiftwater_dot_v1_dot_lease__pb2.LockResponse.FromString,
+                )
 
 
 class LeaseServicer(object):
@@ -81,6 +86,18 @@ class LeaseServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Lock(self, request, context):
+        """Waits for a lock, or campaigns in an election. It creates the key `NAME/LEASE`, with the lease's ID in hexadecimal, unless that key
+        exists. The oldest key under `NAME/` holds the lock, as in etcd. The first message comes at once, and one at least every ten seconds.
+        The stream ends after the message with `held`.
+
+        A call that ends early leaves its key, so a repeat with the same lease keeps the place in the queue, on any member. To give up,
+        revoke the lease. NOT_FOUND if the lease has ended, or the key was deleted during the wait.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_LeaseServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -108,6 +125,11 @@ def add_LeaseServicer_to_server(servicer, server):
                     servicer.List,
                     request_deserializer=swiftwater_dot_v1_dot_lease__pb2.LeaseListRequest.FromString,
                     response_serializer=swiftwater_dot_v1_dot_lease__pb2.LeaseListResponse.SerializeToString,
+            ),
+            'Lock': grpc.unary_stream_rpc_method_handler(
+                    servicer.Lock,
+                    request_deserializer=swiftwater_dot_v1_dot_lease__pb2.LockRequest.FromString,
+                    response_serializer=swiftwater_dot_v1_dot_lease__pb2.LockResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -201,5 +223,22 @@ class Lease(object):
         return grpc.experimental.unary_unary(request, target, '/swiftwater.v1.Lease/List',
             swiftwater_dot_v1_dot_lease__pb2.LeaseListRequest.SerializeToString,
             swiftwater_dot_v1_dot_lease__pb2.LeaseListResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Lock(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_stream(request, target, '/swiftwater.v1.Lease/Lock',
+            swiftwater_dot_v1_dot_lease__pb2.LockRequest.SerializeToString,
+            swiftwater_dot_v1_dot_lease__pb2.LockResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

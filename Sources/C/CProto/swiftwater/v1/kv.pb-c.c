@@ -727,6 +727,96 @@ void   swiftwater__v1__append_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__append_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__increment_request__init
+                     (Swiftwater__V1__IncrementRequest         *message)
+{
+  static const Swiftwater__V1__IncrementRequest init_value = SWIFTWATER__V1__INCREMENT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__increment_request__get_packed_size
+                     (const Swiftwater__V1__IncrementRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__increment_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__increment_request__pack
+                     (const Swiftwater__V1__IncrementRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__increment_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__increment_request__pack_to_buffer
+                     (const Swiftwater__V1__IncrementRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__increment_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__IncrementRequest *
+       swiftwater__v1__increment_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__IncrementRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__increment_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__increment_request__free_unpacked
+                     (Swiftwater__V1__IncrementRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__increment_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__increment_response__init
+                     (Swiftwater__V1__IncrementResponse         *message)
+{
+  static const Swiftwater__V1__IncrementResponse init_value = SWIFTWATER__V1__INCREMENT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__increment_response__get_packed_size
+                     (const Swiftwater__V1__IncrementResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__increment_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__increment_response__pack
+                     (const Swiftwater__V1__IncrementResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__increment_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__increment_response__pack_to_buffer
+                     (const Swiftwater__V1__IncrementResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__increment_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__IncrementResponse *
+       swiftwater__v1__increment_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__IncrementResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__increment_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__increment_response__free_unpacked
+                     (Swiftwater__V1__IncrementResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__increment_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__keys_request__init
                      (Swiftwater__V1__KeysRequest         *message)
 {
@@ -1400,6 +1490,96 @@ void   swiftwater__v1__watch_response__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &swiftwater__v1__watch_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__progress_request__init
+                     (Swiftwater__V1__ProgressRequest         *message)
+{
+  static const Swiftwater__V1__ProgressRequest init_value = SWIFTWATER__V1__PROGRESS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__progress_request__get_packed_size
+                     (const Swiftwater__V1__ProgressRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__progress_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__progress_request__pack
+                     (const Swiftwater__V1__ProgressRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__progress_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__progress_request__pack_to_buffer
+                     (const Swiftwater__V1__ProgressRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__progress_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ProgressRequest *
+       swiftwater__v1__progress_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ProgressRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__progress_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__progress_request__free_unpacked
+                     (Swiftwater__V1__ProgressRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__progress_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__progress_response__init
+                     (Swiftwater__V1__ProgressResponse         *message)
+{
+  static const Swiftwater__V1__ProgressResponse init_value = SWIFTWATER__V1__PROGRESS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__progress_response__get_packed_size
+                     (const Swiftwater__V1__ProgressResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__progress_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__progress_response__pack
+                     (const Swiftwater__V1__ProgressResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__progress_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__progress_response__pack_to_buffer
+                     (const Swiftwater__V1__ProgressResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__progress_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ProgressResponse *
+       swiftwater__v1__progress_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ProgressResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__progress_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__progress_response__free_unpacked
+                     (Swiftwater__V1__ProgressResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__progress_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   swiftwater__v1__change__init
@@ -2495,6 +2675,161 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__append_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor swiftwater__v1__increment_request__field_descriptors[6] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__IncrementRequest, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "by",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__IncrementRequest, by),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ttl_ms",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__IncrementRequest, ttl_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "min",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    offsetof(Swiftwater__V1__IncrementRequest, lower_bound_case),
+    offsetof(Swiftwater__V1__IncrementRequest, min),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    offsetof(Swiftwater__V1__IncrementRequest, upper_bound_case),
+    offsetof(Swiftwater__V1__IncrementRequest, max),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__IncrementRequest, request_id),
+    &swiftwater__v1__request_id__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__increment_request__field_indices_by_name[] = {
+  1,   /* field[1] = by */
+  0,   /* field[0] = key */
+  4,   /* field[4] = max */
+  3,   /* field[3] = min */
+  5,   /* field[5] = request_id */
+  2,   /* field[2] = ttl_ms */
+};
+static const ProtobufCIntRange swiftwater__v1__increment_request__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 8, 5 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__increment_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.IncrementRequest",
+  "IncrementRequest",
+  "Swiftwater__V1__IncrementRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__IncrementRequest),
+  6,
+  swiftwater__v1__increment_request__field_descriptors,
+  swiftwater__v1__increment_request__field_indices_by_name,
+  2,  swiftwater__v1__increment_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__increment_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__increment_response__field_descriptors[2] =
+{
+  {
+    "value",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__IncrementResponse, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__IncrementResponse, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__increment_response__field_indices_by_name[] = {
+  1,   /* field[1] = revision */
+  0,   /* field[0] = value */
+};
+static const ProtobufCIntRange swiftwater__v1__increment_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__increment_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.IncrementResponse",
+  "IncrementResponse",
+  "Swiftwater__V1__IncrementResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__IncrementResponse),
+  2,
+  swiftwater__v1__increment_response__field_descriptors,
+  swiftwater__v1__increment_response__field_indices_by_name,
+  1,  swiftwater__v1__increment_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__increment_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor swiftwater__v1__keys_request__field_descriptors[5] =
 {
   {
@@ -3432,7 +3767,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__key_span__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__key_span__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__operation__field_descriptors[10] =
+static const ProtobufCFieldDescriptor swiftwater__v1__operation__field_descriptors[11] =
 {
   {
     "ping",
@@ -3554,12 +3889,25 @@ static const ProtobufCFieldDescriptor swiftwater__v1__operation__field_descripto
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "increment",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Operation, request_case),
+    offsetof(Swiftwater__V1__Operation, increment),
+    &swiftwater__v1__increment_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__operation__field_indices_by_name[] = {
   5,   /* field[5] = append */
   4,   /* field[4] = delete */
   9,   /* field[9] = delete_range */
   1,   /* field[1] = get */
+  10,   /* field[10] = increment */
   6,   /* field[6] = keys */
   0,   /* field[0] = ping */
   8,   /* field[8] = range */
@@ -3570,7 +3918,7 @@ static const unsigned swiftwater__v1__operation__field_indices_by_name[] = {
 static const ProtobufCIntRange swiftwater__v1__operation__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__operation__descriptor =
 {
@@ -3580,7 +3928,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__operation__descriptor =
   "Swiftwater__V1__Operation",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__Operation),
-  10,
+  11,
   swiftwater__v1__operation__field_descriptors,
   swiftwater__v1__operation__field_indices_by_name,
   1,  swiftwater__v1__operation__number_ranges,
@@ -3651,7 +3999,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__transact_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__transact_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__operation_result__field_descriptors[10] =
+static const ProtobufCFieldDescriptor swiftwater__v1__operation_result__field_descriptors[11] =
 {
   {
     "ping",
@@ -3773,12 +4121,25 @@ static const ProtobufCFieldDescriptor swiftwater__v1__operation_result__field_de
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "increment",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__OperationResult, response_case),
+    offsetof(Swiftwater__V1__OperationResult, increment),
+    &swiftwater__v1__increment_response__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__operation_result__field_indices_by_name[] = {
   5,   /* field[5] = append */
   4,   /* field[4] = delete */
   9,   /* field[9] = delete_range */
   1,   /* field[1] = get */
+  10,   /* field[10] = increment */
   6,   /* field[6] = keys */
   0,   /* field[0] = ping */
   8,   /* field[8] = range */
@@ -3789,7 +4150,7 @@ static const unsigned swiftwater__v1__operation_result__field_indices_by_name[] 
 static const ProtobufCIntRange swiftwater__v1__operation_result__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__operation_result__descriptor =
 {
@@ -3799,7 +4160,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__operation_result__descriptor =
   "Swiftwater__V1__OperationResult",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__OperationResult),
-  10,
+  11,
   swiftwater__v1__operation_result__field_descriptors,
   swiftwater__v1__operation_result__field_indices_by_name,
   1,  swiftwater__v1__operation_result__number_ranges,
@@ -4014,6 +4375,147 @@ const ProtobufCMessageDescriptor swiftwater__v1__watch_response__descriptor =
   swiftwater__v1__watch_response__field_indices_by_name,
   1,  swiftwater__v1__watch_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__watch_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__progress_request__field_descriptors[4] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__ProgressRequest, keys_case),
+    offsetof(Swiftwater__V1__ProgressRequest, key),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "prefix",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__ProgressRequest, keys_case),
+    offsetof(Swiftwater__V1__ProgressRequest, prefix),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "span",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__ProgressRequest, keys_case),
+    offsetof(Swiftwater__V1__ProgressRequest, span),
+    &swiftwater__v1__key_span__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "after_revision",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ProgressRequest, after_revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__progress_request__field_indices_by_name[] = {
+  3,   /* field[3] = after_revision */
+  0,   /* field[0] = key */
+  1,   /* field[1] = prefix */
+  2,   /* field[2] = span */
+};
+static const ProtobufCIntRange swiftwater__v1__progress_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__progress_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ProgressRequest",
+  "ProgressRequest",
+  "Swiftwater__V1__ProgressRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ProgressRequest),
+  4,
+  swiftwater__v1__progress_request__field_descriptors,
+  swiftwater__v1__progress_request__field_indices_by_name,
+  1,  swiftwater__v1__progress_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__progress_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__progress_response__field_descriptors[3] =
+{
+  {
+    "revision",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ProgressResponse, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_change",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ProgressResponse, last_change),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cluster_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ProgressResponse, cluster_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__progress_response__field_indices_by_name[] = {
+  2,   /* field[2] = cluster_id */
+  1,   /* field[1] = last_change */
+  0,   /* field[0] = revision */
+};
+static const ProtobufCIntRange swiftwater__v1__progress_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__progress_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ProgressResponse",
+  "ProgressResponse",
+  "Swiftwater__V1__ProgressResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ProgressResponse),
+  3,
+  swiftwater__v1__progress_response__field_descriptors,
+  swiftwater__v1__progress_response__field_indices_by_name,
+  1,  swiftwater__v1__progress_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__progress_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue swiftwater__v1__change__type__enum_values_by_number[2] =

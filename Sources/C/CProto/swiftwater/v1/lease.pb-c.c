@@ -502,6 +502,96 @@ void   swiftwater__v1__lease_info__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__lease_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__lock_request__init
+                     (Swiftwater__V1__LockRequest         *message)
+{
+  static const Swiftwater__V1__LockRequest init_value = SWIFTWATER__V1__LOCK_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__lock_request__get_packed_size
+                     (const Swiftwater__V1__LockRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__lock_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__lock_request__pack
+                     (const Swiftwater__V1__LockRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__lock_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__lock_request__pack_to_buffer
+                     (const Swiftwater__V1__LockRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__lock_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__LockRequest *
+       swiftwater__v1__lock_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__LockRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__lock_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__lock_request__free_unpacked
+                     (Swiftwater__V1__LockRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__lock_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__lock_response__init
+                     (Swiftwater__V1__LockResponse         *message)
+{
+  static const Swiftwater__V1__LockResponse init_value = SWIFTWATER__V1__LOCK_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__lock_response__get_packed_size
+                     (const Swiftwater__V1__LockResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__lock_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__lock_response__pack
+                     (const Swiftwater__V1__LockResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__lock_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__lock_response__pack_to_buffer
+                     (const Swiftwater__V1__LockResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__lock_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__LockResponse *
+       swiftwater__v1__lock_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__LockResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__lock_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__lock_response__free_unpacked
+                     (Swiftwater__V1__LockResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__lock_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor swiftwater__v1__lease_grant_request__field_descriptors[2] =
 {
   {
@@ -1074,5 +1164,185 @@ const ProtobufCMessageDescriptor swiftwater__v1__lease_info__descriptor =
   swiftwater__v1__lease_info__field_indices_by_name,
   1,  swiftwater__v1__lease_info__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__lease_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__lock_request__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LockRequest, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lease",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LockRequest, lease),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LockRequest, value),
+    &swiftwater__v1__value__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__lock_request__field_indices_by_name[] = {
+  1,   /* field[1] = lease */
+  0,   /* field[0] = name */
+  2,   /* field[2] = value */
+};
+static const ProtobufCIntRange swiftwater__v1__lock_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__lock_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.LockRequest",
+  "LockRequest",
+  "Swiftwater__V1__LockRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__LockRequest),
+  3,
+  swiftwater__v1__lock_request__field_descriptors,
+  swiftwater__v1__lock_request__field_indices_by_name,
+  1,  swiftwater__v1__lock_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__lock_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__lock_response__field_descriptors[7] =
+{
+  {
+    "held",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LockResponse, held),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LockResponse, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "token",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LockResponse, token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LockResponse, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cluster_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LockResponse, cluster_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "blocking_key",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LockResponse, blocking_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "obstacle",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LockResponse, obstacle),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__lock_response__field_indices_by_name[] = {
+  5,   /* field[5] = blocking_key */
+  4,   /* field[4] = cluster_id */
+  0,   /* field[0] = held */
+  1,   /* field[1] = key */
+  6,   /* field[6] = obstacle */
+  3,   /* field[3] = revision */
+  2,   /* field[2] = token */
+};
+static const ProtobufCIntRange swiftwater__v1__lock_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__lock_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.LockResponse",
+  "LockResponse",
+  "Swiftwater__V1__LockResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__LockResponse),
+  7,
+  swiftwater__v1__lock_response__field_descriptors,
+  swiftwater__v1__lock_response__field_indices_by_name,
+  1,  swiftwater__v1__lock_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__lock_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

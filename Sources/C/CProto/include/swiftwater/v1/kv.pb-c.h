@@ -31,6 +31,8 @@ typedef struct Swiftwater__V1__DeleteRequest Swiftwater__V1__DeleteRequest;
 typedef struct Swiftwater__V1__DeleteResponse Swiftwater__V1__DeleteResponse;
 typedef struct Swiftwater__V1__AppendRequest Swiftwater__V1__AppendRequest;
 typedef struct Swiftwater__V1__AppendResponse Swiftwater__V1__AppendResponse;
+typedef struct Swiftwater__V1__IncrementRequest Swiftwater__V1__IncrementRequest;
+typedef struct Swiftwater__V1__IncrementResponse Swiftwater__V1__IncrementResponse;
 typedef struct Swiftwater__V1__KeysRequest Swiftwater__V1__KeysRequest;
 typedef struct Swiftwater__V1__KeysResponse Swiftwater__V1__KeysResponse;
 typedef struct Swiftwater__V1__RangeRequest Swiftwater__V1__RangeRequest;
@@ -46,6 +48,8 @@ typedef struct Swiftwater__V1__TransactResponse Swiftwater__V1__TransactResponse
 typedef struct Swiftwater__V1__OperationResult Swiftwater__V1__OperationResult;
 typedef struct Swiftwater__V1__WatchRequest Swiftwater__V1__WatchRequest;
 typedef struct Swiftwater__V1__WatchResponse Swiftwater__V1__WatchResponse;
+typedef struct Swiftwater__V1__ProgressRequest Swiftwater__V1__ProgressRequest;
+typedef struct Swiftwater__V1__ProgressResponse Swiftwater__V1__ProgressResponse;
 typedef struct Swiftwater__V1__Change Swiftwater__V1__Change;
 typedef struct Swiftwater__V1__CompactRequest Swiftwater__V1__CompactRequest;
 typedef struct Swiftwater__V1__CompactResponse Swiftwater__V1__CompactResponse;
@@ -438,6 +442,62 @@ struct  Swiftwater__V1__AppendResponse
     , 0, 0 }
 
 
+typedef enum {
+  SWIFTWATER__V1__INCREMENT_REQUEST__LOWER_BOUND__NOT_SET = 0,
+  SWIFTWATER__V1__INCREMENT_REQUEST__LOWER_BOUND_MIN = 4
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__INCREMENT_REQUEST__LOWER_BOUND__CASE)
+} Swiftwater__V1__IncrementRequest__LowerBoundCase;
+
+typedef enum {
+  SWIFTWATER__V1__INCREMENT_REQUEST__UPPER_BOUND__NOT_SET = 0,
+  SWIFTWATER__V1__INCREMENT_REQUEST__UPPER_BOUND_MAX = 5
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__INCREMENT_REQUEST__UPPER_BOUND__CASE)
+} Swiftwater__V1__IncrementRequest__UpperBoundCase;
+
+struct  Swiftwater__V1__IncrementRequest
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData key;
+  /*
+   * May be negative, or 0.
+   */
+  int64_t by;
+  /*
+   * Not 0: a key that this call creates expires, as with `ttl_ms` in SetRequest. An existing key keeps its lease, or its lack of one.
+   */
+  uint64_t ttl_ms;
+  Swiftwater__V1__RequestId *request_id;
+  Swiftwater__V1__IncrementRequest__LowerBoundCase lower_bound_case;
+  union {
+    int64_t min;
+  };
+  Swiftwater__V1__IncrementRequest__UpperBoundCase upper_bound_case;
+  union {
+    int64_t max;
+  };
+};
+#define SWIFTWATER__V1__INCREMENT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__increment_request__descriptor) \
+    , {0,NULL}, 0, 0, NULL, SWIFTWATER__V1__INCREMENT_REQUEST__LOWER_BOUND__NOT_SET, {0}, SWIFTWATER__V1__INCREMENT_REQUEST__UPPER_BOUND__NOT_SET, {0} }
+
+
+struct  Swiftwater__V1__IncrementResponse
+{
+  ProtobufCMessage base;
+  /*
+   * The sum.
+   */
+  int64_t value;
+  /*
+   * As in SetResponse.
+   */
+  uint64_t revision;
+};
+#define SWIFTWATER__V1__INCREMENT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__increment_response__descriptor) \
+    , 0, 0 }
+
+
 struct  Swiftwater__V1__KeysRequest
 {
   ProtobufCMessage base;
@@ -740,7 +800,8 @@ typedef enum {
   SWIFTWATER__V1__OPERATION__REQUEST_KEYS = 7,
   SWIFTWATER__V1__OPERATION__REQUEST_TRANSACT = 8,
   SWIFTWATER__V1__OPERATION__REQUEST_RANGE = 9,
-  SWIFTWATER__V1__OPERATION__REQUEST_DELETE_RANGE = 10
+  SWIFTWATER__V1__OPERATION__REQUEST_DELETE_RANGE = 10,
+  SWIFTWATER__V1__OPERATION__REQUEST_INCREMENT = 11
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__OPERATION__REQUEST__CASE)
 } Swiftwater__V1__Operation__RequestCase;
 
@@ -769,6 +830,7 @@ struct  Swiftwater__V1__Operation
      */
     Swiftwater__V1__RangeRequest *range;
     Swiftwater__V1__DeleteRangeRequest *delete_range;
+    Swiftwater__V1__IncrementRequest *increment;
   };
 };
 #define SWIFTWATER__V1__OPERATION__INIT \
@@ -809,7 +871,8 @@ typedef enum {
   SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_KEYS = 7,
   SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_TRANSACT = 8,
   SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_RANGE = 9,
-  SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_DELETE_RANGE = 10
+  SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_DELETE_RANGE = 10,
+  SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_INCREMENT = 11
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__OPERATION_RESULT__RESPONSE__CASE)
 } Swiftwater__V1__OperationResult__ResponseCase;
 
@@ -834,6 +897,7 @@ struct  Swiftwater__V1__OperationResult
     Swiftwater__V1__TransactResponse *transact;
     Swiftwater__V1__RangeResponse *range;
     Swiftwater__V1__DeleteRangeResponse *delete_range;
+    Swiftwater__V1__IncrementResponse *increment;
   };
 };
 #define SWIFTWATER__V1__OPERATION_RESULT__INIT \
@@ -906,6 +970,54 @@ struct  Swiftwater__V1__WatchResponse
 #define SWIFTWATER__V1__WATCH_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__watch_response__descriptor) \
     , 0, 0,NULL, 0, 0 }
+
+
+typedef enum {
+  SWIFTWATER__V1__PROGRESS_REQUEST__KEYS__NOT_SET = 0,
+  SWIFTWATER__V1__PROGRESS_REQUEST__KEYS_KEY = 1,
+  SWIFTWATER__V1__PROGRESS_REQUEST__KEYS_PREFIX = 2,
+  SWIFTWATER__V1__PROGRESS_REQUEST__KEYS_SPAN = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__PROGRESS_REQUEST__KEYS__CASE)
+} Swiftwater__V1__ProgressRequest__KeysCase;
+
+struct  Swiftwater__V1__ProgressRequest
+{
+  ProtobufCMessage base;
+  /*
+   * The caller has all changes of these keys through this revision. The later it is, the less the member has to search.
+   */
+  uint64_t after_revision;
+  Swiftwater__V1__ProgressRequest__KeysCase keys_case;
+  union {
+    ProtobufCBinaryData key;
+    ProtobufCBinaryData prefix;
+    Swiftwater__V1__KeySpan *span;
+  };
+};
+#define SWIFTWATER__V1__PROGRESS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__progress_request__descriptor) \
+    , 0, SWIFTWATER__V1__PROGRESS_REQUEST__KEYS__NOT_SET, {0} }
+
+
+struct  Swiftwater__V1__ProgressResponse
+{
+  ProtobufCMessage base;
+  /*
+   * Every write that was acknowledged before the call has this revision or an earlier one.
+   */
+  uint64_t revision;
+  /*
+   * Once the watch has delivered this revision's changes, it has all through `revision`. 0: it has them already.
+   */
+  uint64_t last_change;
+  /*
+   * See WatchResponse. If it is not the watch's, the store was replaced, and the other fields mean nothing.
+   */
+  uint64_t cluster_id;
+};
+#define SWIFTWATER__V1__PROGRESS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__progress_response__descriptor) \
+    , 0, 0, 0 }
 
 
 /*
@@ -1268,6 +1380,44 @@ Swiftwater__V1__AppendResponse *
 void   swiftwater__v1__append_response__free_unpacked
                      (Swiftwater__V1__AppendResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__IncrementRequest methods */
+void   swiftwater__v1__increment_request__init
+                     (Swiftwater__V1__IncrementRequest         *message);
+size_t swiftwater__v1__increment_request__get_packed_size
+                     (const Swiftwater__V1__IncrementRequest   *message);
+size_t swiftwater__v1__increment_request__pack
+                     (const Swiftwater__V1__IncrementRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__increment_request__pack_to_buffer
+                     (const Swiftwater__V1__IncrementRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__IncrementRequest *
+       swiftwater__v1__increment_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__increment_request__free_unpacked
+                     (Swiftwater__V1__IncrementRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__IncrementResponse methods */
+void   swiftwater__v1__increment_response__init
+                     (Swiftwater__V1__IncrementResponse         *message);
+size_t swiftwater__v1__increment_response__get_packed_size
+                     (const Swiftwater__V1__IncrementResponse   *message);
+size_t swiftwater__v1__increment_response__pack
+                     (const Swiftwater__V1__IncrementResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__increment_response__pack_to_buffer
+                     (const Swiftwater__V1__IncrementResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__IncrementResponse *
+       swiftwater__v1__increment_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__increment_response__free_unpacked
+                     (Swiftwater__V1__IncrementResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__KeysRequest methods */
 void   swiftwater__v1__keys_request__init
                      (Swiftwater__V1__KeysRequest         *message);
@@ -1553,6 +1703,44 @@ Swiftwater__V1__WatchResponse *
 void   swiftwater__v1__watch_response__free_unpacked
                      (Swiftwater__V1__WatchResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ProgressRequest methods */
+void   swiftwater__v1__progress_request__init
+                     (Swiftwater__V1__ProgressRequest         *message);
+size_t swiftwater__v1__progress_request__get_packed_size
+                     (const Swiftwater__V1__ProgressRequest   *message);
+size_t swiftwater__v1__progress_request__pack
+                     (const Swiftwater__V1__ProgressRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__progress_request__pack_to_buffer
+                     (const Swiftwater__V1__ProgressRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ProgressRequest *
+       swiftwater__v1__progress_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__progress_request__free_unpacked
+                     (Swiftwater__V1__ProgressRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ProgressResponse methods */
+void   swiftwater__v1__progress_response__init
+                     (Swiftwater__V1__ProgressResponse         *message);
+size_t swiftwater__v1__progress_response__get_packed_size
+                     (const Swiftwater__V1__ProgressResponse   *message);
+size_t swiftwater__v1__progress_response__pack
+                     (const Swiftwater__V1__ProgressResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__progress_response__pack_to_buffer
+                     (const Swiftwater__V1__ProgressResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ProgressResponse *
+       swiftwater__v1__progress_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__progress_response__free_unpacked
+                     (Swiftwater__V1__ProgressResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__Change methods */
 void   swiftwater__v1__change__init
                      (Swiftwater__V1__Change         *message);
@@ -1660,6 +1848,12 @@ typedef void (*Swiftwater__V1__AppendRequest_Closure)
 typedef void (*Swiftwater__V1__AppendResponse_Closure)
                  (const Swiftwater__V1__AppendResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__IncrementRequest_Closure)
+                 (const Swiftwater__V1__IncrementRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__IncrementResponse_Closure)
+                 (const Swiftwater__V1__IncrementResponse *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__KeysRequest_Closure)
                  (const Swiftwater__V1__KeysRequest *message,
                   void *closure_data);
@@ -1705,6 +1899,12 @@ typedef void (*Swiftwater__V1__WatchRequest_Closure)
 typedef void (*Swiftwater__V1__WatchResponse_Closure)
                  (const Swiftwater__V1__WatchResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__ProgressRequest_Closure)
+                 (const Swiftwater__V1__ProgressRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__ProgressResponse_Closure)
+                 (const Swiftwater__V1__ProgressResponse *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__Change_Closure)
                  (const Swiftwater__V1__Change *message,
                   void *closure_data);
@@ -1737,6 +1937,8 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__delete_request__descript
 extern const ProtobufCMessageDescriptor swiftwater__v1__delete_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__append_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__append_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__increment_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__increment_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__keys_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__keys_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__range_request__descriptor;
@@ -1754,6 +1956,8 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__operation_result__descri
 extern const ProtobufCMessageDescriptor swiftwater__v1__watch_request__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__watch_request__only__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__watch_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__progress_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__progress_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__change__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__change__type__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__compact_request__descriptor;
