@@ -5,10 +5,12 @@ import Wire
 
 extension Client {
     /// The names in the endpoints' own member lists, which need neither a user nor a quorum. It waits up to `timeout` for one list.
-    /// `names` is nil without any, or if a member wants a certificate. `silent`: the endpoints whose last attempt timed out.
+    /// `names` is nil without any, or if a member wants a certificate. `silent`: the endpoints at which an attempt timed out.
     package func memberNames() async -> (names: [String]?, silent: [Endpoint]) {
         let deadline = loop.now + options.timeout
         let patience = min(options.statusTimeout, options.timeout)
+        // A later attempt may end differently, when its connection's own timeout passes first.
+        var silent: Set<Endpoint> = []
         while true {
             let results = await withTaskGroup(of: (endpoint: Endpoint, result: UnaryResult).self) { group in
                 for endpoint in endpoints {
@@ -23,7 +25,8 @@ extension Client {
             }
             if !lists.isEmpty { return (lists.flatMap(\.self), []) }
             if results.contains(where: { $0.result.status.code == .unauthenticated }) { return (nil, []) }
-            guard loop.now < deadline else { return (nil, results.filter { $0.result.status.code == .deadlineExceeded }.map(\.endpoint)) }
+            silent.formUnion(results.filter { $0.result.status.code == .deadlineExceeded }.map(\.endpoint))
+            guard loop.now < deadline else { return (nil, endpoints.filter(silent.contains)) }
             await pause(options.maxBackoff)
         }
     }

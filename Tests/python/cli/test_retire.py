@@ -1,9 +1,11 @@
 """`retire` succeeds without a quorum only if it leaves nobody listed, or the cluster is stopped."""
 
+import socket
+
 import pytest
 from rig import free_address
 
-pytestmark = pytest.mark.suite(seconds=15)
+pytestmark = pytest.mark.suite(seconds=21)
 
 
 @pytest.mark.parametrize("has_users", [False, True])
@@ -31,6 +33,12 @@ def test_the_exit_status_without_a_quorum(cluster, has_users):
     staying.kill()
     assert retire(leaving.name)
     assert not retire(leaving.name, "--require-list")
+
+
+def test_an_endpoint_that_hangs_is_a_failure_whichever_timeout_ends_the_last_attempt(rig):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        # The connection's own timeout of 4 s ends the second attempt.
+        rig.swiftwater("--endpoints", f"127.0.0.1:{silent.getsockname()[1]}", "--timeout=3s", "retire", f"n2={free_address()}", status=3)
 
 
 @pytest.mark.parametrize("listed, staying, flags, status", [
