@@ -67,7 +67,8 @@ struct Model: Equatable {
         case .keys(let prefix, let startAfter, let limit):
             let keys = items.keys.sorted().filter { $0.hasPrefix(prefix) && $0 > startAfter }
             return .keys(limit == 0 ? keys : Array(keys.prefix(Int(limit))))
-        case .transact, .past, .range, .deleteRange, .put: preconditionFailure("the model knows neither conditions, ranges nor a past")
+        case .transact, .past, .range, .deleteRange, .put, .increment:
+            preconditionFailure("the model knows no conditions, ranges, counters or past")
         }
     }
 

@@ -30,6 +30,25 @@ import Watch
         #expect(encodings == 1 && calls.allSatisfy { $0.fake.messages == ["a"] })
     }
 
+    @Test("A progress request finds the last change of its keys, or that they are compacted")
+    func progress() async throws {
+        let rig = try await Rig()
+        for key: Bytes in ["a/1", "a/2", "b", "b"] { rig.set(key) }
+        func ask(_ keys: KeyRange, after known: UInt64) -> Call {
+            let call = rig.call()
+            rig.store.progress(call, of: keys, after: known) { call.reply(Bytes(utf8: "\($0) \($1)")) }
+            return call
+        }
+        let calls = [0, 2, 3, 5].map { ask(.prefix("a/"), after: $0) } + [ask(.key("a/1"), after: 0)]
+        rig.settle()
+        #expect(calls.map(\.fake.messages) == [["5 3"], ["5 3"], ["5 0"], ["5 0"], ["5 2"]])
+        rig.store.compact(rig.call(), to: 5) { _, _ in }
+        rig.settle()
+        let late = ask(.prefix("a/"), after: 2)
+        rig.settle()
+        #expect(late.fake.status?.code == .outOfRange && rig.store.ledger.used(.watchers) == 0)
+    }
+
     @Test("A watcher without room is sent nothing, and later gets each change once")
     func pausing() async throws {
         let rig = try await Rig()

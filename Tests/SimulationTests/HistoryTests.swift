@@ -8,9 +8,12 @@ import Testing
 struct HistoryTests {
     @Test("What a run's clients saw is the same after it was written and read", arguments: [1, 2] as [UInt64])
     func roundTrip(seed: UInt64) throws {
-        var simulation = Simulation(Plan(seed: seed, storm: .seconds(20)))
+        var plan = Plan(seed: seed, storm: .seconds(20))
+        plan.workload.counters = 10
+        var simulation = Simulation(plan)
         let history = simulation.run().history
         let lines = history.lines
+        #expect(history.operations.contains { if case .single(.incremented)? = $0.outcome?.result { true } else { false } })
         let read = try History(reading: Bytes(utf8: lines))
         #expect(read.lines == lines)
         #expect(read.operations.count == history.operations.count && read.operations.count > 300)

@@ -103,6 +103,21 @@ struct LinearizabilityTests {
         #expect(isLinearizable([Self.append(1, 5, "a;", 4), Self.append(1, 5, "b;", 2), Self.get(6, 7, "b;a;")]))
     }
 
+    @Test("An increment that is lost, doubled or applied to other text is refused; unknown ones may add up")
+    func increments() {
+        func add(_ from: UInt64, _ to: UInt64?, _ amount: Int64, _ sum: Int64 = 0) -> Act {
+            Self.act(from, to, .increment(KeyIncrement("k", by: amount)), .incremented(sum))
+        }
+        #expect(isLinearizable([add(1, 5, 2, -1), add(1, 5, -3, -3), Self.get(6, 7, "-1"), Self.delete(8, 9, "-1"), add(10, 11, 1, 1)]))
+        #expect(!isLinearizable([add(1, 5, 1, 1), add(1, 5, 1, 1)]))
+        #expect(!isLinearizable([add(1, 2, 1, 1), Self.get(3, 4, "2")]))
+        #expect(!isLinearizable([Self.set(1, 2, "x"), add(3, 4, 1, 1)]))
+        let unknown = (0..<30).map { add($0, nil, $0 < 10 ? 100 : 1) }
+        #expect(isLinearizable(unknown + [Self.get(40, 41, "207"), add(42, 43, 1, 1_020)]))
+        #expect(!isLinearizable(unknown + [Self.get(40, 41, "221")]))
+        #expect(isLinearizable([Self.set(1, nil, "1000"), Self.set(2, nil, "2000"), add(3, 4, 1, 2_001)]))
+    }
+
     @Test("A delete tells what it found")
     func deletes() {
         #expect(isLinearizable([Self.set(1, 8, "a"), Self.delete(2, 3, nil), Self.delete(4, 5, "a")]))

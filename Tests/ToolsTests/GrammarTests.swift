@@ -37,6 +37,8 @@ struct GrammarTests {
             ("get k --at 7", .operation(.past(7, .get(key: "k")))),
             ("strln --at=7 k", .operation(.past(7, .strlen(key: "k")))),
             ("keys user/ --at 7 --consistency local", .read(.past(7, .keys(prefix: "user/", startAfter: "", limit: 0)), .local)),
+            ("increment k", .operation(.increment(KeyIncrement("k")))),
+            ("incr k --by -5 --ttl 1m", .operation(.increment(KeyIncrement("k", by: -5, ttlMs: 60_000)))),
             ("compact 7", .compact(revision: 7)),
             ("history", .history),
             ("history --age 10m --bytes 1GiB", .setHistory(HistoryChange(ageMs: 600_000, bytes: 1 << 30))),

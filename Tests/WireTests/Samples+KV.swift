@@ -35,6 +35,7 @@ extension Random {
             switch operation {
             case .set, .setLeased: return try decoding(bytes, codec.decodeSet) == expected
             case .delete: return try decoding(bytes, codec.decodeDelete) == expected
+            case .increment: return try decoding(bytes, codec.decodeIncrement) == expected
             default: return try decoding(bytes, codec.decodeAppend) == expected
             }
         }
@@ -61,6 +62,7 @@ extension Random {
                 case .length: (.strlen(key: "k"), 0)
                 case .deleted: (.delete(key: "k"), revision)
                 case .appended: (.append(key: "k", suffix: "v"), revision)
+                case .incremented: (.increment(KeyIncrement("k")), revision)
                 case .keys: (.keys(prefix: "", startAfter: "", limit: 0), 0)
                 case .transaction: (.transact([]), revision)
                 case .range: (.range(RangeQuery(.key("k"))), 0)

@@ -5,10 +5,23 @@ import Wire
 extension Random {
     private mutating func timeToLive() -> UInt64 { 1_000 + UInt64(below(1 << 30)) }
 
+    private mutating func lockResponse(_ codec: Wire.Codec) -> Sample {
+        var status = Wire.LockStatus(key: key(), token: number(), revision: number(), cluster: ClusterID(number()))
+        status.isHeld = bool()
+        status.blockingKey = bool() ? key() : nil
+        status.obstacle = status.blockingKey == nil ? nil : text()
+        let fields: [String: Any] = [
+            "held": status.isHeld, "key": json(status.key), "token": json(status.token), "revision": json(status.revision),
+            "cluster_id": json(status.cluster.rawValue), "blocking_key": json(status.blockingKey ?? Bytes()),
+            "obstacle": status.obstacle ?? "",
+        ]
+        return Sample("LockResponse", codec.encode(status), fields) { [status] in try decoding($0, codec.decodeLockResponse) == status }
+    }
+
     /// A message of the Lease service, either way.
     mutating func leaseMessage(_ codec: Wire.Codec) -> Sample {
         let (id, ttlMs, left) = (number(), timeToLive(), number())
-        switch below(10) {
+        switch below(12) {
         case 0:
             return Sample("LeaseGrantRequest", codec.encodeGrant(Lease(id: id, ttlMs: ttlMs)), ["id": json(id), "ttl_ms": json(ttlMs)]) {
                 try decoding($0, codec.decodeGrant) == Lease(id: id, ttlMs: ttlMs)
@@ -49,6 +62,11 @@ extension Random {
             return Sample("LeaseListRequest", codec.encode(request), ["start_after": json(id), "limit": json(left)]) {
                 try decoding($0, codec.decodeLeaseList) == request
             }
+        case 9:
+            let request = Wire.LockRequest(key(), lease: id, value: value())
+            let fields: [String: Any] = ["name": json(request.name), "lease": json(id), "value": json(request.value)]
+            return Sample("LockRequest", codec.encode(request), fields) { try decoding($0, codec.decodeLock) == request }
+        case 10: return lockResponse(codec)
         default:
             let leases = (0..<below(4)).map { _ in Lease(id: number(), ttlMs: timeToLive()) }
             let hasMore = bool()

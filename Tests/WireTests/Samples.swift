@@ -59,7 +59,7 @@ struct Random {
     mutating func revision() -> UInt64 { number() }
 
     mutating func operation() -> KeyOperation {
-        switch below(8) {
+        switch below(9) {
         case 0: .ping
         case 1: .get(key: key()).at(number())
         case 2: below(3) > 0 ? .set(key: key(), value: value()) : .setLeased(key: key(), value: value(), lease: keyLease())
@@ -67,8 +67,15 @@ struct Random {
         case 4: .delete(key: key())
         case 5: .append(key: key(), suffix: data())
         case 6: .appendItem(key: key(), item: Bytes(utf8: text()))
+        case 7: .increment(increment())
         default: .keys(prefix: data(), startAfter: data(), limit: number()).at(number())
         }
+    }
+
+    private mutating func increment() -> KeyIncrement {
+        let ends = [Int64(bitPattern: number()), Int64(bitPattern: number())].sorted()
+        let bounds = bool() ? ends[0]...ends[1] : Int64.min...Int64.max
+        return KeyIncrement(key(), by: Int64(bitPattern: number()), ttlMs: bool() ? nil : 1_000 + UInt64(below(1_000)), within: bounds)
     }
 
     private mutating func keyLease() -> KeyLease {
@@ -109,7 +116,7 @@ struct Random {
     }
 
     mutating func result() -> OperationResult {
-        switch below(7) {
+        switch below(8) {
         case 0: .pong
         case 1:
             bool() ? .value(value(), revision: revision(), created: number(), version: number(), lease: number()) : .value(nil, revision: 0)
@@ -117,6 +124,7 @@ struct Random {
         case 3: .length(number())
         case 4: .deleted(previous: bool() ? value() : nil)
         case 5: .appended(length: number())
+        case 6: .incremented(Int64(bitPattern: number()))
         default: .keys((0..<below(5)).map { _ in key() })
         }
     }

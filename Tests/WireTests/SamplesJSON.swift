@@ -33,6 +33,10 @@ func json(_ operation: KeyOperation) -> [String: Any] {
     case .setLeased(let key, let value, .own(let ttlMs)): ["key": json(key), "value": json(value), "ttl_ms": json(ttlMs)]
     case .append(let key, let suffix): ["key": json(key), "suffix": json(suffix)]
     case .appendItem(let key, let item): ["key": json(key), "item": item.utf8String!]
+    case .increment(let increment):
+        merged(
+            ["key": json(increment.key), "by": "\(increment.amount)", "ttl_ms": json(increment.ttlMs ?? 0)],
+            increment.bounds == Int64.min...Int64.max ? nil : ["min": "\(increment.bounds.lowerBound)", "max": "\(increment.bounds.upperBound)"])
     case .keys(let prefix, let startAfter, let limit):
         ["prefix": json(prefix), "start_after": json(startAfter), "limit": json(limit)]
     case .transact(let transaction): json(transaction)
@@ -104,6 +108,7 @@ func name(_ operation: KeyOperation) -> String {
     case .strlen: "strlen"
     case .delete: "delete"
     case .append, .appendItem: "append"
+    case .increment: "increment"
     case .keys: "keys"
     case .transact: "transact"
     case .past(_, let operation): name(operation)
@@ -120,6 +125,7 @@ func name(_ result: OperationResult) -> String {
     case .length: "strlen"
     case .deleted: "delete"
     case .appended: "append"
+    case .incremented: "increment"
     case .keys: "keys"
     case .transaction: "transact"
     case .range: "range"
@@ -138,6 +144,7 @@ func json(_ result: OperationResult, _ revision: UInt64) -> [String: Any] {
     case .length(let length): ["length": json(length)]
     case .deleted(let previous): merged(previous.map { ["previous": json($0)] }, ["revision": json(revision)])
     case .appended(let length): ["length": json(length), "revision": json(revision)]
+    case .incremented(let sum): ["value": "\(sum)", "revision": json(revision)]
     case .keys(let keys): ["keys": keys.map { json($0) }]
     case .range(let page): ["entries": page.entries.map { json($0) }, "count": json(page.count), "more": page.hasMore]
     case .rangeDeleted(let page): ["deleted": json(page.count), "previous": page.entries.map { json($0) }]

@@ -59,11 +59,13 @@ struct Routes {
         add("POST", "/v1/kv/search", within: GatewayLimits.bulkPatience, BrowseAPI.search)
         add("POST", "/v1/kv/compact", HistoryAPI.compact)
         add("GET", "/v1/kv/watch") { call, _ in try WatchAPI.open(call) }
+        add("POST", "/v1/kv/progress", WatchAPI.progress)
         add("POST", "/v1/lease/grant", LeasesAPI.grant)
         add("POST", "/v1/lease/keep-alive", LeasesAPI.keepAlive)
         add("POST", "/v1/lease/revoke", within: GatewayLimits.bulkPatience, LeasesAPI.revoke)
         add("POST", "/v1/lease/time-to-live", LeasesAPI.timeToLive)
         add("POST", "/v1/lease/list", LeasesAPI.list)
+        add("POST", "/v1/lease/lock", within: nil, LeasesAPI.lock)
     }
 
     private mutating func addCluster(_ telemetry: Telemetry) {

@@ -17,12 +17,19 @@ enum KVService {
         methods.unary(Wire.Path.kvSet) { call, span throws(Wire.DecodeFailure) in write(call, try call.codec.decodeSet(span)) }
         methods.unary(Wire.Path.kvDelete) { call, span throws(Wire.DecodeFailure) in write(call, try call.codec.decodeDelete(span)) }
         methods.unary(Wire.Path.kvAppend) { call, span throws(Wire.DecodeFailure) in write(call, try call.codec.decodeAppend(span)) }
+        methods.unary(Wire.Path.kvIncrement) { call, span throws(Wire.DecodeFailure) in write(call, try call.codec.decodeIncrement(span)) }
         methods.unary(Wire.Path.kvTransact) { call, span throws(Wire.DecodeFailure) in transact(call, try call.codec.decodeTransact(span)) }
         methods.unary(Wire.Path.kvKeys) { call, span throws(Wire.DecodeFailure) in keys(call, try call.codec.decodeKeys(span)) }
         methods.unary(Wire.Path.kvRange) { call, span throws(Wire.DecodeFailure) in range(call, try call.codec.decodeRange(span)) }
         methods.unary(Wire.Path.kvCompact) { call, message throws(Wire.DecodeFailure) in
             let revision = try call.codec.decodeCompactRequest(message)
             call.store.compact(call, to: revision) { call.reply(call.codec.encodeCompacted(revision: $0, compacted: $1)) }
+        }
+        methods.unary(Wire.Path.kvProgress) { call, message throws(Wire.DecodeFailure) in
+            let (keys, known) = try call.codec.decodeProgress(message)
+            call.store.progress(call, of: keys, after: known) {
+                call.reply(call.codec.encodeProgress(revision: $0, lastChange: $1, cluster: call.store.cluster.id))
+            }
         }
         methods.unary(Wire.Path.kvWatch) { call, message throws(Wire.DecodeFailure) in
             let request = try call.codec.decodeWatch(message)

@@ -37,6 +37,9 @@ public enum NativeServices {
         methods.unary(Wire.Path.leaseList) { call, message throws(Wire.DecodeFailure) in
             call.store.leases.list(call, try call.codec.decodeLeaseList(message)) { call.reply(call.codec.encodeLeases($0, hasMore: $1)) }
         }
+        methods.unary(Wire.Path.leaseLock) { call, message throws(Wire.DecodeFailure) in
+            call.store.locks.acquire(call, try call.codec.decodeLock(message)) { call.send(call.codec.encode($0)) }
+        }
         methods.stream(Wire.Path.leaseKeepAlive, maxMessageBytes: Leases.keepAliveRequestBytes) { call in
             let codec = call.codec
             call.store.leases.serveKeepAlives(call, decode: codec.decodeKeepAlive) { lease, _ in codec.encodeKeepAliveResponse(lease) }

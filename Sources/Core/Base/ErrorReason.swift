@@ -23,6 +23,9 @@ public enum ErrorReason: String, Sendable, CaseIterable {
     /// A prefix is at its quota.
     case overPrefixQuota
     case requestTooLarge, tooManyOperations
+    /// The request needs `swiftwater upgrade finalize`.
+    case notFinalized
+    case notCounter, counterOutOfBounds
 
     // See `AuthRefusal`.
     case anonymous, unknownCaller, denied, wrongPassword, authIsOff, noRootUser, noRootRole, needsRoot

@@ -60,10 +60,12 @@ public struct FeatureLevel: Number {
     public static let provisionalReplies = rootResets
     /// A prefix's quota may have a rate, and no rule limits Kubernetes' leases unless it names them.
     public static let prefixRates = rootResets
+    /// Commands may increment counters.
+    public static let counters: FeatureLevel = 22
     /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
     public static let lastAutomatic = allowances
     /// What this program can.
-    public static let newest = rootResets
+    public static let newest = counters
 }
 
 extension Entry {
@@ -89,6 +91,7 @@ extension Entry {
         case (.prefixQuota, 2): .prefixRates
         case (.auth, 3): .rootResets
         case (.leaseCheckpoint, ...1): .leaseCheckpoints
+        case (.command, 7), (.command, 8): .counters
         default: nil
         }
     }

@@ -77,7 +77,7 @@ extension Sabotage {
         case .retentionByWallClock, .clockStepNotArchived, .slowLeaderOnTime: 47
         case .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: 48
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: 48
-        case .noReservedShare, .lockWithoutKey, .lockSkipsQueue, .lockOrderedByWrite, .lockWaiterForgotten: 49
+        case .noReservedShare, .lockWithoutKey, .lockSkipsQueue, .lockOrderedByWrite, .lockWaiterForgotten, .lockIndexOutdated: 49
         }
     }
 
@@ -269,6 +269,7 @@ extension Sabotage {
         case .progressPassesLarge: "a progress notification does not wait for a large response on its stream"
         case .fragmentsEndEarly: "the last but one fragment of a revision says that it is the last"
         case .lockWithoutKey: "a waiter gets a lock although its lease has ended"
+        case .lockIndexOutdated: "a waiter takes the lock once the indexed keys are gone, although others have arrived since"
         case .lockOrderedByWrite: "a lock's queue is ordered by each key's last write, so a repeated call loses its place"
         case .lockWaiterForgotten: "a waiter for a lock stops watching when its member loses the leader"
         case .longEntryUndoesSnapshot: "a long entry's copy replaces a newer store that a snapshot has brought meanwhile"
@@ -389,7 +390,7 @@ extension Sabotage {
             "Swiftwater itself"
         case .slowReaderKept, .stalledReaderSpared, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
         case .snapshotOutrun, .sharingNotInSnapshot, .heartbeatUnanswered: "Swiftwater itself"
-        case .quotasNotInSnapshot, .quotaOnlyBeforeLog: "Swiftwater itself"
+        case .quotasNotInSnapshot, .quotaOnlyBeforeLog, .lockIndexOutdated: "Swiftwater itself"
         case .noReservedShare, .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: "Swiftwater itself"
         }
     }

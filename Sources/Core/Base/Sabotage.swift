@@ -115,6 +115,7 @@
     case fragmentsEndEarly = "fragments-end-early"
     case lockWithoutKey = "lock-without-key"
     case lockOrderedByWrite = "lock-ordered-by-write"
+    case lockIndexOutdated = "lock-index-outdated"
     case lockWaiterForgotten = "lock-waiter-forgotten"
     case leaseTimeNotRenewed = "lease-time-not-renewed"
     case keepAliveUnconfirmed = "keep-alive-unconfirmed"

@@ -9,7 +9,7 @@ extension Failure {
     }
 
     public static func needsFinalizing(_ feature: String) -> Failure {
-        Failure(.failedPrecondition, "\(feature) needs a finalized upgrade: run `swiftwater upgrade finalize`")
+        Failure(.failedPrecondition, "\(feature) needs a finalized upgrade: run `swiftwater upgrade finalize`", reason: .notFinalized)
     }
 
     /// A repeat gets the first request's answer, which answers no other kind of request.

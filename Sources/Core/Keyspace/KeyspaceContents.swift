@@ -101,7 +101,7 @@ struct KeyspaceContents: Sendable {
         case .range(let query):
             var budget = RangeQuery.mostLookedAt
             return try read(query, at: number, &budget)
-        case .set, .setLeased, .delete, .append, .appendItem, .deleteRange, .put, .transact:
+        case .set, .setLeased, .delete, .append, .appendItem, .deleteRange, .put, .increment, .transact:
             preconditionFailure("a write or a transaction was asked for as one read")
         }
     }

@@ -11,7 +11,7 @@ public struct StoreActivity: Sendable {
 
     mutating func note(_ operation: Operation) {
         switch operation {
-        case .set, .setLeased, .put, .append, .appendItem: puts += 1
+        case .set, .setLeased, .put, .append, .appendItem, .increment: puts += 1
         case .delete, .deleteRange: deletes += 1
         case .ping, .get, .strlen, .keys, .past, .range, .transact: break
         }

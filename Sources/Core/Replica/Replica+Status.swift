@@ -21,6 +21,7 @@ extension Replica {
     public func isEnding(lease id: UInt64) -> Bool { core.keyspace.timeToLive(of: id) == 0 }
     public func hasLease(_ id: UInt64) -> Bool { core.keyspace.timeToLive(of: id) != nil }
     public func isLeased(_ key: Bytes) -> Bool { core.keyspace.isLeased(key) }
+    public func entry(of key: Bytes) -> KeyEntry? { core.keyspace.entry(of: key) }
     public func keys(ofSmallLease id: UInt64) -> [Bytes]? { core.keyspace.keys(ofSmallLease: id) }
     public var space: StoreSpace { core.keyspace.space }
     public var prefixRates: PrefixRates? { core.keyspace.prefixRates }

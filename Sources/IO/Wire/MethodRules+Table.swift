@@ -26,11 +26,11 @@ extension MethodRules {
         let raft = "/swiftwater.v1.Raft/"
         return [
             row(kv, ["Ping"], .user, .counted, hold: .never, for: .clients),
-            row(kv, ["Get", "Strlen", "Keys", "Range", "Watch"], .data, .counted, hold: .never, for: .clients),
-            row(kv, ["Set", "Delete", "Append", "Transact"], .data, .counted, hold: .never, for: .clients),
+            row(kv, ["Get", "Strlen", "Keys", "Range", "Watch", "Progress"], .data, .counted, hold: .never, for: .clients),
+            row(kv, ["Set", "Delete", "Append", "Increment", "Transact"], .data, .counted, hold: .never, for: .clients),
             row(kv, ["Compact"], .administer, .exempt, hold: .never, for: .clients),
             row(lease, ["KeepAlive"], .user, .exempt, hold: .never, for: .clients),
-            row(lease, ["Grant", "Revoke", "TimeToLive", "List"], .data, .counted, hold: .never, for: .clients),
+            row(lease, ["Grant", "Revoke", "TimeToLive", "List", "Lock"], .data, .counted, hold: .never, for: .clients),
             row(cluster, ["Status"], .user, .exempt, hold: .never, for: .clients),
             row(cluster, ["OpenSession", "RevisionAt", "Events"], .user, .counted, hold: .never, for: .clients),
             row(cluster, ["Backup", "RequestLog"], .backup, .counted, hold: .never, for: .clients),
@@ -89,11 +89,11 @@ extension MethodRules {
         let auth = "/v1/auth/"
         return [
             row(kv, ["ping", "get", "strlen", "keys", "range"], .data, .counted, hold: .never, for: .readOnlyDashboard),
-            row(kv, ["usage", "search", "watch"], .data, .counted, hold: .never, for: .readOnlyDashboard),
-            row(kv, ["set", "delete", "delete-range", "append", "transact"], .data, .counted, hold: .never, for: .clients),
+            row(kv, ["usage", "search", "watch", "progress"], .data, .counted, hold: .never, for: .readOnlyDashboard),
+            row(kv, ["set", "delete", "delete-range", "append", "increment", "transact"], .data, .counted, hold: .never, for: .clients),
             row(kv, ["compact"], .administer, .exempt, hold: .never, for: .clients),
             row(lease, ["keep-alive"], .user, .exempt, hold: .never, for: .clients),
-            row(lease, ["grant", "revoke"], .data, .counted, hold: .never, for: .clients),
+            row(lease, ["grant", "revoke", "lock"], .data, .counted, hold: .never, for: .clients),
             row(lease, ["time-to-live", "list"], .data, .counted, hold: .never, for: .readOnlyDashboard),
             row(cluster, ["open-session"], .user, .counted, hold: .never, for: .clients),
             row(

@@ -19,10 +19,12 @@ public enum Wire {
         public static let kvStrlen = "/swiftwater.v1.KV/Strlen"
         public static let kvDelete = "/swiftwater.v1.KV/Delete"
         public static let kvAppend = "/swiftwater.v1.KV/Append"
+        public static let kvIncrement = "/swiftwater.v1.KV/Increment"
         public static let kvKeys = "/swiftwater.v1.KV/Keys"
         public static let kvRange = "/swiftwater.v1.KV/Range"
         public static let kvTransact = "/swiftwater.v1.KV/Transact"
         public static let kvWatch = "/swiftwater.v1.KV/Watch"
+        public static let kvProgress = "/swiftwater.v1.KV/Progress"
         public static let kvCompact = "/swiftwater.v1.KV/Compact"
 
         public static let leaseGrant = "/swiftwater.v1.Lease/Grant"
@@ -30,6 +32,7 @@ public enum Wire {
         public static let leaseRevoke = "/swiftwater.v1.Lease/Revoke"
         public static let leaseTimeToLive = "/swiftwater.v1.Lease/TimeToLive"
         public static let leaseList = "/swiftwater.v1.Lease/List"
+        public static let leaseLock = "/swiftwater.v1.Lease/Lock"
 
         public static let authSignIn = "/swiftwater.v1.Auth/SignIn"
         public static let authSignOut = "/swiftwater.v1.Auth/SignOut"
@@ -79,9 +82,9 @@ public enum Wire {
 
         /// All others.
         public static let all = [
-            kvPing, kvGet, kvSet, kvStrlen, kvDelete, kvAppend, kvKeys, kvRange, kvTransact, kvWatch, kvCompact,
-            leaseGrant, leaseKeepAlive, leaseRevoke, leaseTimeToLive, leaseList, mirrorFollow, authSignIn, authSignOut, authDescribe,
-            authChange,
+            kvPing, kvGet, kvSet, kvStrlen, kvDelete, kvAppend, kvIncrement, kvKeys, kvRange, kvTransact, kvWatch, kvProgress, kvCompact,
+            leaseGrant, leaseKeepAlive, leaseRevoke, leaseTimeToLive, leaseList, leaseLock,
+            mirrorFollow, authSignIn, authSignOut, authDescribe, authChange,
             clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterSetMember, clusterTransferLeadership,
             clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade, clusterRevisionAt,
             clusterUsage, clusterSetQuota, clusterListQuotas, clusterTop, clusterEvents,

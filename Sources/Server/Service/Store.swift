@@ -33,6 +33,8 @@ public final class Store {
     let workers: Workers
     let versions: FrozenVersions
     var pagedLists = PagedLists()
+    /// By the prefix of each lock that a call uses.
+    var queueIndexes: [Bytes: SharedIndex] = [:]
     /// Set by `endStreams`. A client may open its stream again at once, so each turn ends those, too.
     private var streamsEnd: Failure?
 

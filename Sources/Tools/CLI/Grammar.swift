@@ -192,6 +192,8 @@ package struct Grammar: Sendable {
             let key = try Self.key(arguments.words[0])
             guard arguments.flags.contains("--item") else { return .operation(.append(key: key, suffix: addition)) }
             return .operation(.appendItem(key: key, item: try Self.items([addition])[0]))
+        case "increment":
+            return .operation(.increment(try increment(arguments)))
         case "request_log":
             try arguments.expect(0...0)
             return .requestLog(
@@ -263,6 +265,15 @@ package struct Grammar: Sendable {
         let lease = try arguments.lease()
         guard let revision = isNew ? 0 : revision else { return .operation(.setting(key, to: value, lease)) }
         return .conditionalSet(key: key, value: value, revision: revision, lease: lease)
+    }
+
+    private func increment(_ arguments: Arguments) throws(UsageError) -> KeyIncrement {
+        if arguments.words.count == 2 { throw UsageError("increment takes one key", hint: "to add N, use: increment --by N K") }
+        try arguments.expect(1...1)
+        let text = arguments.values["--by"] ?? "1"
+        guard let amount = Int64(text.utf8String ?? "") else { throw UsageError("--by must be an integer of 64 bits, not '\(text)'") }
+        let ttl = try arguments.values["--ttl"].map { word throws(UsageError) in try LeaseOrder.timeToLive(word, "--ttl") }
+        return KeyIncrement(try Self.key(arguments.words[0]), by: amount, ttlMs: ttl?.milliseconds)
     }
 
     private func read(_ operation: Operation, _ arguments: Arguments) throws(UsageError) -> Request {

@@ -39,11 +39,8 @@ struct LockOrder: Equatable, Sendable {
         case .outOfTouch:
             "no member responded for \(ttl.text): another client may hold \(name) by now"
         case .ended: "\(name) is lost: its lease expired or its key was deleted"
+        case .unconfirmed: "no member confirmed the release of \(name): it may have been broken, and expires within \(ttl.text)"
         }
-    }
-
-    static func explanation(ofBlockingKey key: Bytes) -> String {
-        "the key \(Quoting.word(key)) has no lease, and blocks the lock's queue; delete that key, or choose another name for the lock"
     }
 }
 
@@ -110,7 +107,7 @@ extension Runner {
         } catch let loss as LockLoss {
             return hasReportedLoss.load(ordering: .relaxed) ? Printed(code: .clusterError) : failed(order.explanation(of: loss))
         } catch let timeout as LockTimeout {
-            let cause = timeout.blockingKey.map(LockOrder.explanation) ?? "another client holds \(order.name)"
+            let cause = timeout.obstacle ?? "another client holds \(order.name)"
             return failed("gave up waiting: \(cause)", code: .unavailable)
         } catch {
             return interrupted

@@ -206,8 +206,8 @@ package struct Program: Sendable {
         try authenticate(&options, for: connection, onOutage: onOutage)
         options.learnsEndpoints = others == nil
         options.waitsForRateLimit = waitsForRateLimit
-        options.onBlockingKey = { key in
-            let text = "waiting: \(LockOrder.explanation(ofBlockingKey: key))"
+        options.onObstacle = { obstacle in
+            let text = "waiting: \(obstacle)"
             writeErrors((connection.output == .json ? JSONText.of([("message", text)]).text : text) + "\n")
         }
         options.onWatchOutage = { error in

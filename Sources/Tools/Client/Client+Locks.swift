@@ -19,15 +19,17 @@ public enum LockLoss: Error, Sendable, Equatable {
     case ended
     /// No member has answered for the time to live: somebody else may hold it by now.
     case outOfTouch
+    /// No member has confirmed the release, so the lock may have been broken before it.
+    case unconfirmed
 }
 
 /// The lock was taken for the whole wait.
 package struct LockTimeout: Error {
-    /// A key without a lease in the queue; nil if other clients were ahead.
-    package let blockingKey: Bytes?
+    /// Names a key in the queue that is no contender; nil if other clients were ahead.
+    package let obstacle: String?
 }
 
-// Locks and elections as etcd's clients have them: each waiter has a key with a lease under the name, and the oldest key holds.
+// Locks and elections. A member queues for the client, which keeps its lease alive and watches its own key.
 extension Client {
     /// Waits until nobody holds `name` who came earlier, runs `body`, and gives the lock back. When the lock is lost `body` is cancelled,
     /// and a `LockLoss` is thrown once it has ended. A holder that dies keeps the others waiting for `ttl`. A waiter outlasts outages,
@@ -41,19 +43,23 @@ extension Client {
         _ name: Bytes, value: Bytes, ttl: Interval, until deadline: Instant, onLoss: @Sendable (LockLoss) -> Void,
         _ body: @escaping @Sendable (HeldLock) async throws -> Value
     ) async throws -> Value {
-        var place = try await enqueue(name, value: value, ttl: ttl)
+        var place = try await grantPlace(ttl: ttl)
         let hasEntered = Atomic(false)
         while true {
             do {
-                let result = try await whileKeeping(place) { lock in
-                    try await self.waitForTurn(lock, name, until: deadline)
+                let request = Wire.LockRequest(name, lease: place.lease.id, value: .data(value))
+                let (lock, result) = try await whileKeeping(place) { guardKey in
+                    let status = try await self.waitForTurn(request, until: deadline)
+                    let lock = HeldLock(key: status.key, token: status.token)
                     hasEntered.store(true, ordering: .sequentiallyConsistent)
+                    guardKey(status)
                     try Task.checkCancellation()
-                    return try await body(lock)
+                    return (lock, try await body(lock))
                 } onLoss: { loss in
                     if hasEntered.load(ordering: .sequentiallyConsistent) { onLoss(loss) }
                 }
-                guard await release(place) else { throw LockLoss.ended }
+                try await release(lock)
+                await giveBack(place.lease)
                 return result
             } catch LockLoss.outOfTouch where !hasEntered.load(ordering: .relaxed) && loop.now < deadline {
                 let lost = place.lease
@@ -62,36 +68,24 @@ extension Client {
                     if Task.isCancelled { await giveBack(lost) }
                     throw error
                 }
-                place = try await outlastingOutages(until: deadline) { () throws(ClientError) in
-                    try await enqueue(name, value: value, ttl: ttl)
-                }
+                place = try await outlastingOutages(until: deadline) { () throws(ClientError) in try await grantPlace(ttl: ttl) }
             } catch {
-                if error as? LockLoss != .outOfTouch { await giveBack(place.lease) }
+                // In an outage, the lease ends by itself.
+                if ![.outOfTouch, .unconfirmed].contains(error as? LockLoss) { await giveBack(place.lease) }
                 throw error
             }
         }
     }
 
     private struct QueuePlace {
-        let lock: HeldLock
         let lease: Lease
         /// The lease's time to live counts from here.
         let requestedAt: Instant
     }
 
-    private func enqueue(_ name: Bytes, value: Bytes, ttl: Interval) async throws(ClientError) -> QueuePlace {
+    private func grantPlace(ttl: Interval) async throws(ClientError) -> QueuePlace {
         let requestedAt = loop.now
-        let lease = try await grant(ttl: ttl)
-        let key = Self.queue(name).appending(Bytes(utf8: String(lease.id, radix: 16)))
-        do throws(ClientError) {
-            guard case .written(let token) = try await set(key, .data(value), ifRevision: 0, lease: .granted(id: lease.id)) else {
-                throw unexpected
-            }
-            return QueuePlace(lock: HeldLock(key: key, token: token), lease: lease, requestedAt: requestedAt)
-        } catch {
-            await giveBack(lease)
-            throw error
-        }
+        return QueuePlace(lease: try await grant(ttl: ttl), requestedAt: requestedAt)
     }
 
     /// Repeats `request` while no member answers it.
@@ -112,13 +106,18 @@ extension Client {
         case cancelled
     }
 
+    /// Keeps the lease alive while `body` runs, and watches the key that `body` passes to its argument.
     private func whileKeeping<Value: Sendable>(
-        _ place: QueuePlace, _ body: @escaping @Sendable (HeldLock) async throws -> Value, onLoss: (LockLoss) -> Void
+        _ place: QueuePlace, _ body: @escaping @Sendable (@Sendable (Wire.LockStatus) -> Void) async throws -> Value,
+        onLoss: (LockLoss) -> Void
     ) async throws -> Value {
-        let lock = place.lock
+        let (grants, grant) = AsyncStream.makeStream(of: Wire.LockStatus.self)
         // Not child tasks: a cancelled body keeps the lock until it has ended, and can still lose it.
         let renewal = Task { await keepAlive(place.lease, requestedAt: place.requestedAt) }
-        let deletion = Task { try await waitUntilGone(lock.key, created: lock.token) }
+        let deletion = Task {
+            for await status in grants { return try await waitUntilBroken(status) }
+            throw CancellationError()
+        }
         let steps = await withTaskGroup(of: Step<Value>.self) { group in
             group.addTask {
                 switch await renewal.value {
@@ -138,7 +137,7 @@ extension Client {
             }
             group.addTask {
                 do {
-                    return .done(.success(try await body(lock)))
+                    return .done(.success(try await body { grant.yield($0) }))
                 } catch {
                     return .done(.failure(error))
                 }
@@ -160,36 +159,36 @@ extension Client {
         throw CancellationError()
     }
 
-    private func waitForTurn(_ lock: HeldLock, _ name: Bytes, until deadline: Instant) async throws {
-        var hasWarned = false
-        while true {
-            let queue = try await outlastingOutages(until: deadline) { () throws(ClientError) in
-                try await entries(of: .prefix(Self.queue(name)), withValues: false).entries
+    private func waitForTurn(_ request: Wire.LockRequest, until deadline: Instant) async throws -> Wire.LockStatus {
+        let stream = ResumingStream(Wire.Path.leaseLock, on: loop) { try $0.decodeLockResponse($1) }
+        defer { stream.close() }
+        let began = loop.now
+        var latest: Wire.LockStatus?
+        while !Task.isCancelled, !isClosed {
+            // A free lock is taken even after the deadline.
+            let limit = latest == nil ? max(deadline, began + options.timeout) : deadline
+            guard loop.now < limit else {
+                if let latest { throw LockTimeout(obstacle: latest.obstacle) }
+                throw ClientError(.noAnswer, attempts: ordered(stream.attempts), elapsed: loop.now - began)
             }
-            guard queue.contains(where: { $0.created == lock.token }) else { throw LockLoss.ended }
-            let earlier = queue.filter { $0.created < lock.token }
-            guard let next = earlier.max(by: { $0.created < $1.created }) else { return }
-            let blockingKey = earlier.first { $0.lease == 0 }?.key
-            guard loop.now < deadline else { throw LockTimeout(blockingKey: blockingKey) }
-            if let blockingKey, !hasWarned {
-                hasWarned = true
-                options.onBlockingKey?(blockingKey)
+            let status: Wire.LockStatus?
+            do { status = try await nextMessages(of: stream, until: limit, request: { $0.encode(request) }).last } catch {
+                guard case .rejected(let refusal) = error.kind else { throw error }
+                if refusal.code == .notFound { throw LockLoss.ended }
+                throw refusal.code == .unimplemented ? error.ofNewFeature("a lock") : error
             }
-            try await withThrowingTaskGroup { group in
-                // Each waits for the one before it alone: when a lock is free, one wakes up.
-                group.addTask { try await self.waitUntilGone(next.key, created: next.created) }
-                if deadline != .never { group.addTask { try await Task.sleep(nanoseconds: (deadline - Loop.now).nanoseconds) } }
-                defer { group.cancelAll() }
-                try await group.next()
-            }
+            guard let status else { continue }
+            if status.isHeld { return status }
+            if let obstacle = status.obstacle, latest?.obstacle == nil, loop.now < deadline { options.onObstacle?(obstacle) }
+            latest = status
         }
+        throw CancellationError()
     }
 
-    /// Returns when the key that was created at this revision is gone.
-    private func waitUntilGone(_ key: Bytes, created: UInt64) async throws(ClientError) {
-        while true {
-            let found = try await outlastingOutages { () throws(ClientError) in try await listing(of: .key(key), withValues: false) }
-            guard found.entries.first?.created == created else { return }
+    /// Returns when the holder's key is gone.
+    private func waitUntilBroken(_ lock: Wire.LockStatus) async throws(ClientError) {
+        var found = KeyListing(keys: .key(lock.key), entries: [], revision: lock.revision, cluster: lock.cluster)
+        repeat {
             do throws(ClientError) {
                 var deletions = changes(after: found, only: .delete).makeAsyncIterator()
                 if try await deletions.next() != nil { return }
@@ -197,21 +196,22 @@ extension Client {
             } catch {
                 guard error.earliestRevision != nil else { throw error }
             }
-        }
+            found = try await outlastingOutages { () throws(ClientError) in try await listing(of: .key(lock.key), withValues: false) }
+        } while found.entries.first?.created == lock.token
     }
 
-    /// False if the lock was broken, which the holder's watch may not have shown yet. In an outage, the lease ends by itself.
-    private func release(_ place: QueuePlace) async -> Bool {
-        let key = place.lock.key
-        var wasHeld = true
-        do {
-            wasHeld = try await transact(if: [Condition(.key(key), .equal, .created(place.lock.token))], then: [.delete(key: key)])
-                .succeeded
+    /// Fails if the lock was broken, which the holder's watch may not have shown yet. A cancelled task only revokes the lease.
+    private func release(_ lock: HeldLock) async throws(LockLoss) {
+        let fence = Condition(.key(lock.key), .equal, .created(lock.token))
+        do throws(ClientError) {
+            if try await transact(if: [fence], then: [.delete(key: lock.key)]).succeeded { return }
         } catch {
-            if !Task.isCancelled, error.kind == .noAnswer || error.outcomeIsUnknown { return true }
+            if Task.isCancelled { return }
+            // After a refusal, the lease can still be revoked.
+            if case .rejected = error.kind { return }
+            throw .unconfirmed
         }
-        await giveBack(place.lease)
-        return wasHeld
+        throw .ended
     }
 
     /// How long a cancelled caller waits for its lease to be revoked, however long its timeout is.
@@ -239,7 +239,9 @@ extension Client {
                 told = .some(holder)
             }
             do throws(ClientError) {
-                var changes = changes(after: queue).makeAsyncIterator()
+                // Only the holder's own key can change who leads.
+                let watched = KeyListing(keys: holder.map { .key($0.key) } ?? queue.keys, entries: [], revision: queue.revision, cluster: queue.cluster)
+                var changes = changes(after: watched).makeAsyncIterator()
                 _ = try await changes.next()
             } catch {
                 guard error.earliestRevision != nil else { throw error }

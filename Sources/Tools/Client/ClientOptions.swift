@@ -39,8 +39,8 @@ public struct ClientOptions: Sendable {
     public var lifeSignTimeout = Interval.seconds(2)
     /// Called with the reasons once no member has served a watch for `timeout`, and with nil when one does again.
     package var onWatchOutage: (@Sendable (ClientError?) -> Void)?
-    /// Called with a key that has no lease, once for each wait for a lock that such a key blocks.
-    package var onBlockingKey: (@Sendable (Bytes) -> Void)?
+    /// Called with the explanation when a lock's waiter finds a key in its way that is no contender.
+    package var onObstacle: (@Sendable (String) -> Void)?
     /// A call over a rate limit is repeated until `timeout`, instead of being rejected at once.
     package var waitsForRateLimit = false
     /// For members with TLS: whom to believe, and who we are.

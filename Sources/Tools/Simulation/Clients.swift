@@ -150,6 +150,7 @@ struct Clients {
         if workload.isOfAppends {
             return (.single(.appendItem(key: cold[Int(choices.next(below: UInt64(cold.count)))], item: item())), .linearizable)
         }
+        if workload.counters > 0, choices.next(below: 100) < workload.counters { return (counting(), .linearizable) }
         let kind = Int(choices.next(below: 100))
         if kind < workload.transactions {
             var operations: [Operation] = []
@@ -169,6 +170,19 @@ struct Clients {
         }
         if kind >= 100 - workload.ranges { return (ranging(), .linearizable) }
         return (.single(write()), .linearizable)
+    }
+
+    /// Increments, and whatever else may happen to a counter. Some values are no counters.
+    private mutating func counting() -> Command {
+        let counter = Bytes(utf8: "i\(choices.next(below: 2))")
+        let increment = Operation.increment(KeyIncrement(counter, by: Int64(choices.next(below: 5)) - 1))
+        return switch choices.next(below: 20) {
+        case 0: .single(.set(key: counter, value: .data(choices.oneIn(4) ? value() : item())))
+        case 1, 2: .single(.delete(key: counter))
+        case 3..<6: .single(.get(key: counter))
+        case 6, 7: .transaction([write(), increment, .get(key: counter)])
+        default: .single(increment)
+        }
     }
 
     /// What etcd's clients ask for. All tell what was there, so that it can be judged.

@@ -113,7 +113,7 @@ struct Oracle {
             Note(
                 term: entry.term.rawValue, previousTerm: previousTerm, content: content, command: command,
                 operation: command == 0 ? -1 : operations[command] ?? -1, awaited: awaited,
-                hasAllowance: entry.version == Command.allowingVersion, next: firstNote[index], appendedAt: now))
+                hasAllowance: Command.hasAllowance(version: entry.version), next: firstNote[index], appendedAt: now))
         firstNote[index] = Int32(notes.count - 1)
         return true
     }

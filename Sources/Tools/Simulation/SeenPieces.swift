@@ -44,7 +44,9 @@ struct SeenPieces {
 
     /// A delete leaves nothing to be seen; what is too short to be told apart counts as seen.
     func haveSeen(_ step: LinearizabilityProblem.Step) -> Bool {
-        guard step.verb != .delete else { return false }
+        guard step.verb != .delete, step.verb != .increment else { return false }
+        // An increment changes what another write has left beyond recognition.
+        guard !step.isOfCounter else { return true }
         let piece = Self.bytes(of: step)
         guard piece.count >= 4 else { return true }
         return piece.withUnsafeBytes { wanted[Self.name(step.key, $0, at: 0)] ?? true }

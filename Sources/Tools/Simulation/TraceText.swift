@@ -61,6 +61,7 @@ extension OperationResult {
         case .pong: "PONG"
         case .set, .appended, .put: "OK"
         case .value(let value, _, _, _, _), .deleted(let value): value?.text ?? "(nil)"
+        case .incremented(let sum): "\(sum)"
         case .length(let length): "\(length)"
         case .keys(let keys): "keys \(keys)"
         case .range(let page): "\(page.count) keys: \(page.entries.map(\.key))"

@@ -1,11 +1,18 @@
 // Commands in a queue: submitted one after the other, or all as one transaction.
 
 import { $, attribute, h, number } from './dom.js';
+import { digits } from './feed.js';
 import { MASK, isSecret, masked } from './secret.js';
 import { quoted, shown, typed } from './value.js';
 
 const words = (value) => (value === undefined ? '(nil)' : value.list ? JSON.stringify(value.list) : quoted(value.data));
 const items = (input) => input.split(/\s+/).filter(Boolean);
+
+// Beyond 2^53, only the digits themselves are exact.
+function amount(text) {
+  if (!/^-?\d+$/.test(text)) throw Object.assign(new Error('The amount must be an integer.'), { notApplied: true });
+  return Number.isSafeInteger(Number(text)) ? Number(text) : JSON.rawJSON(String(BigInt(text)));
+}
 
 // What each command needs, how it is asked, and how its answer reads.
 const COMMANDS = {
@@ -26,6 +33,10 @@ const COMMANDS = {
   'append item': {
     key: true, value: true, api: 'append', help: 'Appends one item to a list.', body: ({ key, value }) => ({ key, item: value }),
     read: (answer) => `OK, ${number(answer.length)} items`,
+  },
+  increment: {
+    key: true, value: true, help: 'Adds the value, or 1, to a counter, and returns the sum.',
+    body: ({ key, value }) => ({ key, by: amount(value.trim() || '1') }), read: (answer) => digits(answer.value),
   },
   keys: {
     key: 'Prefix', optional: true, help: 'Lists keys in byte order, optionally by prefix.', body: ({ key }) => (key === '' ? {} : { prefix: key }),

@@ -128,6 +128,7 @@ extension JSONReadable where Self: FixedWidthInteger {
     }
 }
 
+extension Int64: JSONReadable {}
 extension UInt8: JSONReadable {}
 extension UInt32: JSONReadable {}
 extension UInt64: JSONReadable {}

@@ -86,6 +86,7 @@ extension Operation {
             fields += ["items": items.count, "list": shown]
         case .append(_, let suffix): put("suffix", suffix)
         case .appendItem(_, let item): put("item", item)
+        case .increment(let increment): fields += ["by": increment.amount, "ttl_ms": increment.ttlMs]
         }
         return fields
     }
@@ -98,6 +99,7 @@ extension Operation {
         case .strlen: "strlen"
         case .delete: "delete"
         case .append, .appendItem: "append"
+        case .increment: "increment"
         case .keys: "keys"
         case .transact: "transact"
         case .past(_, let operation): operation.name

@@ -35,7 +35,7 @@ struct JSONRequest {
 
 /// The names that the KV service gives its operations.
 enum OperationName: String, CaseIterable {
-    case ping, get, set, strlen, delete, append, keys, transact
+    case ping, get, set, strlen, delete, append, increment, keys, transact
     case deleteRange = "delete_range"
 
     var path: String { self == .deleteRange ? "/v1/kv/delete-range" : "/v1/kv/\(rawValue)" }
@@ -65,6 +65,9 @@ enum OperationName: String, CaseIterable {
         case .append:
             let fields = try Fields(json, ["key", "suffix", "item"] + requestID)
             return JSONRequest(operation: try fields.append(), requestID: try fields.requestID())
+        case .increment:
+            let fields = try Fields(json, ["key", "by", "ttl_ms", "min", "max"] + requestID)
+            return JSONRequest(operation: try fields.increment(), requestID: try fields.requestID())
         case .keys:
             let fields = try Fields(json, ["prefix", "start_after", "limit", "at_revision"] + consistency)
             return JSONRequest(operation: try fields.keys().at(try fields.revision()), freshness: try fields.freshness())
@@ -100,6 +103,14 @@ extension Fields {
             return .append(key: try key(), suffix: suffix)
         }
         return .appendItem(key: try key(), item: Bytes(utf8: try get("item", as: String.self)))
+    }
+
+    fileprivate func increment() throws -> Operation {
+        let least: Int64 = try find("min") ?? .min
+        let greatest: Int64 = try find("max") ?? .max
+        guard least <= greatest else { throw fail("'min' is greater than 'max'") }
+        let ttlMs = has("ttl_ms") ? try timeToLive("ttl_ms") : nil
+        return .increment(KeyIncrement(try key(), by: try find("by") ?? 1, ttlMs: ttlMs, within: least...greatest))
     }
 
     fileprivate func keys() throws -> Operation {

@@ -55,6 +55,7 @@ protocol JSONWritable: Sendable {
 
 extension JSONWritable where Self: BinaryInteger { var json: JSONOutput { .literal(description) } }
 extension Int: JSONWritable {}
+extension Int64: JSONWritable {}
 extension UInt32: JSONWritable {}
 extension UInt64: JSONWritable {}
 extension Index: JSONWritable { var json: JSONOutput { rawValue.json } }

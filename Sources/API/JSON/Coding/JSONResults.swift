@@ -12,6 +12,7 @@ extension OperationResult {
         case .length: "strlen"
         case .deleted: "delete"
         case .appended: "append"
+        case .incremented: "increment"
         case .keys: "keys"
         case .transaction: "transact"
         case .range: "range"
@@ -31,6 +32,7 @@ extension OperationResult {
         case .length(let length): ["length": length]
         case .deleted(let previous): ["previous": previous, "revision": revision]
         case .appended(let length): ["length": length, "revision": revision]
+        case .incremented(let sum): ["value": sum, "revision": revision]
         case .keys(let keys): ["keys": keys]
         case .transaction(let results, let succeeded):
             [
@@ -46,7 +48,7 @@ extension OperationResult {
     /// The memory that it keeps alive until its response is sent.
     var heldBytes: Int {
         switch self {
-        case .pong, .set, .length, .appended, .range, .rangeDeleted, .put: 0
+        case .pong, .set, .length, .appended, .range, .rangeDeleted, .put, .incremented: 0
         case .value(let value, _, _, _, _), .deleted(let value): value?.size ?? 0
         case .keys(let keys): keys.reduce(0) { $0 + MemoryLayout<Bytes>.stride + $1.count }
         case .transaction(let results, _): results.reduce(0) { $0 + MemoryLayout<Self>.stride + $1.heldBytes }

@@ -34,6 +34,24 @@ enum LeasesAPI {
         }
     }
 
+    /// Answers with server-sent events.
+    static func lock(_ call: Call, _ body: Bytes) {
+        call.decode(body) { json in
+            let fields = try Fields(json, ["name", "lease", "value"])
+            return try Wire.LockRequest(fields.get("name"), lease: fields.get("lease"), value: fields.find("value") ?? .data(Bytes()))
+        } then: { request in
+            call.store.locks.acquire(call, request) { status in
+                if !call.web.writer.hasBegun { call.web.beginEvents() }
+                let data: JSONObject = [
+                    "held": status.isHeld, "key": status.key, "token": status.token, "revision": status.revision,
+                    "cluster_id": call.clusterID, "blocking_key": status.blockingKey, "obstacle": status.obstacle,
+                ]
+                var event = JSONStream(data.json, prefix: "data: ", suffix: "\n\n")
+                call.web.send(text: event.next(upTo: .max))
+            }
+        }
+    }
+
     static func list(_ call: Call, _ body: Bytes) {
         call.decode(body, fields: ["start_after", "limit"]) { fields in
             let request = Wire.LeaseListRequest(after: try fields.find("start_after") ?? 0, limit: try fields.find("limit") ?? 0)

@@ -28,6 +28,17 @@ enum WatchAPI {
         }
     }
 
+    static func progress(_ call: Call, _ body: Bytes) {
+        call.decode(body) { json in
+            let fields = try Fields(json, Fields.rangeNames + ["after_revision"])
+            return (try fields.requiredRange(of: "a progress request"), try fields.find("after_revision", as: UInt64.self) ?? 0)
+        } then: { keys, known in
+            call.store.progress(call, of: keys, after: known) {
+                call.respond(["revision": $0, "last_change": $1, "cluster_id": call.clusterID])
+            }
+        }
+    }
+
     /// A browser that comes back says what it has heard, and that counts more than `from`.
     private static func request(_ asked: Asked) throws(BadRequest) -> (WatchRequest, from: UInt64) {
         let query = try Query(asked.query, allowed: ["key", "prefix", "from", "previous", "only"])

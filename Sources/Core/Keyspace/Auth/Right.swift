@@ -45,6 +45,7 @@ extension Operation {
         case .setLeased(let key, _, .granted(let lease)): isGranted(.write(.key(key))) && isGranted(.writeLease(lease))
         // Their answers tell the value that was there, or its length.
         case .delete(let key), .append(let key, _), .appendItem(let key, _): isGranted(.write(.key(key))) && isGranted(.read(.key(key)))
+        case .increment(let increment): isGranted(.write(.key(increment.key))) && isGranted(.read(.key(increment.key)))
         case .deleteRange(let keys, let wantsBefore): isGranted(.write(keys)) && (!wantsBefore || isGranted(.read(keys)))
         case .put(let put):
             isGranted(.write(.key(put.key))) && (!put.wantsBefore || isGranted(.read(.key(put.key))))

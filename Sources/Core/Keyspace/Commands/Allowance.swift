@@ -72,7 +72,7 @@ extension Operation {
 
     fileprivate var needsAllowance: Bool {
         switch self {
-        case .ping, .set, .setLeased, .strlen: false
+        case .ping, .set, .setLeased, .strlen, .increment: false
         case .put(let put): put.wantsBefore
         case .deleteRange(let keys, let wantsBefore): wantsBefore || keys.only == nil
         case .transact(let inner): inner.needsAllowance

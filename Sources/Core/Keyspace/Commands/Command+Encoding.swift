@@ -18,6 +18,8 @@ import Base
 /// Version 5: as version 4, with the operations of `RangeQuery+Encoding`, and another byte before the form. It needs `FeatureLevel.ranges`.
 ///
 /// Version 6: as version 5, with a second varint in front: the allowance (`Allowance.swift`). It needs `FeatureLevel.allowances`.
+///
+/// Versions 7 and 8: as versions 5 and 6, with increments, and another byte before the form. They need `FeatureLevel.counters`.
 extension Command {
     /// What `encode` writes, unless it needs a higher one (`neededVersion`).
     public static let version: UInt64 = 1
@@ -29,10 +31,20 @@ extension Command {
     public static let leasingVersion: UInt64 = 4
     /// What `fold` makes of a command that reads or deletes ranges, or keeps what is there.
     public static let rangingVersion: UInt64 = 5
-    /// What `fold` makes of any command with an allowance.
+    /// What `fold` makes of a command with an allowance.
     public static let allowingVersion: UInt64 = 6
+    /// What `fold` makes of a command with increments, without an allowance and with one.
+    public static let countingVersion: UInt64 = 7
+    static let countingAllowingVersion: UInt64 = 8
     /// Those with a varint in front.
-    static let foldedVersions = awaitingVersion...allowingVersion
+    static let foldedVersions = awaitingVersion...countingAllowingVersion
+
+    public static func hasAllowance(version: UInt64) -> Bool { version == allowingVersion || version == countingAllowingVersion }
+
+    /// The version of an encoded command that is folded with an allowance.
+    public static func allowingVersion(of command: Bytes) -> UInt64 {
+        neededVersion(command) == countingVersion ? countingAllowingVersion : allowingVersion
+    }
 
     /// The lowest version that can say an encoded command.
     public static func neededVersion(_ command: Bytes) -> UInt64 {
@@ -40,6 +52,7 @@ extension Command {
         case Form.conditional: conditionalVersion
         case Form.leasing: leasingVersion
         case Form.ranging: rangingVersion
+        case Form.counting: countingVersion
         default: version
         }
     }
@@ -52,7 +65,7 @@ extension Command {
         }
     }
 
-    /// An encoded command of version 6. Copies `command`, so it can be folded again with a larger allowance.
+    /// An encoded command of version 6 or 8. Copies `command`, so it can be folded again with a larger allowance.
     public static func fold(_ command: Bytes, awaited: UInt64, allowance: Int) -> Bytes {
         var writer = ByteWriter(capacity: 20 + command.count, headroom: Entry.headroom)
         writer.writeVarint(awaited)
@@ -68,7 +81,7 @@ extension Command {
         case foldedVersions:
             var fields = FieldReader(bytes)
             let awaited = try fields.number()
-            let allowance = version == allowingVersion ? Int(clamping: try fields.number()) : nil
+            let allowance = hasAllowance(version: version) ? Int(clamping: try fields.number()) : nil
             return (awaited, allowance, bytes[fields.offset..<bytes.count])
         default: throw .unknownVersion(version)
         }
@@ -108,6 +121,8 @@ extension Command {
         case malformedList(ItemList.Failure)
         /// An item to append that is not valid UTF-8.
         case itemNotUTF8(at: Int)
+        /// An increment's least sum is above its greatest.
+        case emptyBounds
         /// Bytes are left after the end of the command.
         case tooLong(at: Int)
         /// More than `Transaction.maxDepth` transactions stand in one another.
@@ -130,9 +145,17 @@ extension Command {
         // Another form follows these.
         static let leasing: UInt8 = 16
         static let ranging: UInt8 = rangingForm
+        static let counting: UInt8 = 32
 
         /// What stands in front of a command that needs a level.
-        static func prefix(_ level: FeatureLevel) -> UInt8? { level == .first ? nil : level == .leases ? leasing : ranging }
+        static func prefix(_ level: FeatureLevel) -> UInt8? {
+            switch level {
+            case .first: nil
+            case .leases: leasing
+            case .counters: counting
+            default: ranging
+            }
+        }
     }
 
     /// The command's bytes, with `headroom` in front of them (`Entry.headroom`, so that packing copies nothing).
@@ -176,6 +199,9 @@ extension Command {
     init(from fields: inout FieldReader, version: UInt64) throws(Failure) {
         var form = try fields.byte()
         if form == Form.leasing && version >= Self.leasingVersion || form == Form.ranging && version >= Self.rangingVersion {
+            form = try fields.byte()
+        } else if form == Form.counting, version >= Self.countingVersion {
+            fields.allowsIncrements = true
             form = try fields.byte()
         }
         switch form {

@@ -6,12 +6,17 @@ extension ByteWriter {
         writeVarint(UInt64(bytes.count))
         write(bytes)
     }
+
+    /// A varint in protobuf's zigzag encoding.
+    mutating func writeSigned(_ number: Int64) { writeVarint(UInt64(bitPattern: number << 1 ^ number >> 63)) }
 }
 
 /// `ByteReader` with the failures of a command, and only the few shapes that our encodings are made of.
 struct FieldReader {
     private var reader: ByteReader
     private var elementsLeft: Int
+    /// Members that know no increments could not apply one in a command of an older version.
+    var allowsIncrements = false
 
     /// `mostElements`: of all its lists together.
     init(_ bytes: Bytes, mostElements: Int = .max) { (reader, elementsLeft) = (ByteReader(bytes), mostElements) }
@@ -25,6 +30,11 @@ struct FieldReader {
 
     mutating func number() throws(Command.Failure) -> UInt64 {
         do { return try reader.readVarint() } catch { throw .malformed(error) }
+    }
+
+    mutating func signedNumber() throws(Command.Failure) -> Int64 {
+        let zigzag = try number()
+        return Int64(bitPattern: zigzag >> 1) ^ -Int64(zigzag & 1)
     }
 
     mutating func fixedNumber() throws(Command.Failure) -> UInt64 {

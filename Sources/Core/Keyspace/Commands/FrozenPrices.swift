@@ -69,7 +69,7 @@ extension OperationResult {
         case .keys(let keys): 10 + keys.count
         case .value(let value, _, _, _, _), .deleted(let value): 10 + size / Keyspace.bytesPerWork + (value?.listWork ?? 0)
         case .put(let before): 10 + size / Keyspace.bytesPerWork + (before?.value.listWork ?? 0)
-        case .pong, .set, .length, .appended: 10
+        case .pong, .set, .length, .appended, .incremented: 10
         case .transaction: 0
         case .range(let page): 10 + page.entries.count + page.size / Keyspace.bytesPerWork + page.listWork
         case .rangeDeleted(let page): 10 + Int(page.count) * KeyRange.workPerDeleted + page.listWork

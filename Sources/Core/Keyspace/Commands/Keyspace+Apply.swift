@@ -267,6 +267,8 @@ extension KeyspaceContents {
             return .set
         case .put(let put):
             return try self.put(put, at: number, &changes)
+        case .increment(let increment):
+            return try self.increment(increment, at: number, &changes)
         case .delete(let key):
             guard let old = map.remove(key) else { return .deleted(previous: nil) }
             changes.append(Change(key: key, previous: old))

@@ -136,6 +136,8 @@ extension Keyspace {
                 return Failure(.invalidArgument, "the time to live must be 1 second to 365 days")
             }
             size = value.size
+        case .increment:
+            size = min(KeyIncrement.longestValue, limits.valueSize)
         case .delete:
             size = 0
         case .append(let key, let suffix):

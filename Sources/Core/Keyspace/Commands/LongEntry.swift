@@ -46,7 +46,7 @@ extension Keyspace {
         guard contents.featureLevel >= .quotas else { return false }
         do throws(Command.Failure) {
             switch entry.kind {
-            case .command where entry.version == Command.allowingVersion:
+            case .command where Command.hasAllowance(version: entry.version):
                 return try Command.unfold(entry.data, version: entry.version).allowance == LongEntry.allowance
             case .lease:
                 let ids = try LeaseChange(decoding: entry.data, version: entry.version).ended

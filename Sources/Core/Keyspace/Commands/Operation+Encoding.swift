@@ -7,7 +7,7 @@ extension Operation {
         case .get, .delete: 1
         case .keys: 16
         case .past(_, let operation): operation.valuesReturned
-        case .ping, .set, .setLeased, .strlen, .append, .appendItem: 0
+        case .ping, .set, .setLeased, .strlen, .append, .appendItem, .increment: 0
         case .transact(let transaction): transaction.sum(\.valuesReturned)
         case .range(let query): query.content == .count ? 0 : query.keys.only == nil ? 16 : 1
         case .deleteRange(let keys, let wantsBefore): !wantsBefore ? 0 : keys.only == nil ? 16 : 1
@@ -36,6 +36,7 @@ extension Operation {
         static let range: UInt8 = rangeCode
         static let deleteRange: UInt8 = 25
         static let put: UInt8 = 26
+        static let increment: UInt8 = 32
     }
 
     static func isPlainWrite(code: UInt8) -> Bool {
@@ -59,6 +60,7 @@ extension Operation {
         case .range(let query): 72 + query.keys.encodedSizeBound
         case .deleteRange(let keys, _): 2 + keys.encodedSizeBound
         case .put(let put): 34 + put.key.count + (put.value?.size ?? 0)
+        case .increment(let increment): 52 + increment.key.count
         }
     }
 
@@ -129,6 +131,9 @@ extension Operation {
         case .put(let put):
             writer.write(Code.put)
             put.encode(into: &writer)
+        case .increment(let increment):
+            writer.write(Code.increment)
+            increment.encode(into: &writer)
         }
     }
 
@@ -181,6 +186,8 @@ extension Operation {
             self = .deleteRange(try KeyRange(from: &fields), wantsBefore: flags == 1)
         case Code.put:
             self = .put(try KeyPut(from: &fields))
+        case Code.increment where fields.allowsIncrements:
+            self = .increment(try KeyIncrement(from: &fields))
         case let code:
             throw .unknownOperation(code)
         }

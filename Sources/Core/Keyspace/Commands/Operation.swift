@@ -25,6 +25,7 @@ public enum Operation: Hashable, Sendable {
     /// Deletes the keys of a range; `wantsBefore`: tells what they were.
     case deleteRange(KeyRange, wantsBefore: Bool = false)
     indirect case put(KeyPut)
+    indirect case increment(KeyIncrement)
 
     /// The same as of `revision`; 0: as of now.
     public func at(_ revision: UInt64) -> Operation { revision == 0 ? self : .past(revision, self) }
@@ -46,16 +47,17 @@ public enum Operation: Hashable, Sendable {
     public var isReadOnly: Bool {
         switch self {
         case .ping, .get, .strlen, .keys, .past, .range: true
-        case .set, .setLeased, .delete, .append, .appendItem, .deleteRange, .put: false
+        case .set, .setLeased, .delete, .append, .appendItem, .deleteRange, .put, .increment: false
         case .transact(let transaction): transaction.isReadOnly
         }
     }
 
     /// From which feature level on it may stand in the log, as far as the first byte of its command tells.
-    var neededLevel: FeatureLevel {
+    public var neededLevel: FeatureLevel {
         switch self {
         case .range, .deleteRange, .put: .ranges
         case .setLeased: .leases
+        case .increment: .counters
         case .transact(let transaction): transaction.neededLevel
         default: .first
         }
@@ -103,6 +105,7 @@ public enum Operation: Hashable, Sendable {
         case .range(let query): query.keys.only
         case .deleteRange(let keys, _): keys.only
         case .put(let put): put.key
+        case .increment(let increment): increment.key
         case .get(let key), .set(let key, _), .setLeased(let key, _, _), .strlen(let key), .delete(let key), .append(let key, _),
             .appendItem(let key, _):
             key
@@ -130,11 +133,13 @@ public enum OperationResult: Hashable, Sendable {
     case rangeDeleted(KeyPage)
     /// The answer to a `put`: what the key was, when somebody asked; nil when it is new.
     indirect case put(before: KeyEntry?)
+    /// The sum.
+    case incremented(Int64)
 
     /// What it counts towards `Outcome.resultCeiling`, in bytes.
     var size: Int {
         switch self {
-        case .pong, .set, .length, .appended: 16
+        case .pong, .set, .length, .appended, .incremented: 16
         case .value(let value, _, _, _, _), .deleted(let value): 32 + (value?.size ?? 0)
         case .keys(let keys): keys.reduce(16) { $0 + 16 + $1.count }
         case .transaction(let results, _): results.reduce(16) { $0 + $1.size }

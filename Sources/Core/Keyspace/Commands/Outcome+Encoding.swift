@@ -106,6 +106,7 @@ extension OperationResult {
         static let range: UInt8 = 24
         static let rangeDeleted: UInt8 = 25
         static let put: UInt8 = 26
+        static let incremented: UInt8 = 32
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -149,6 +150,9 @@ extension OperationResult {
             writer.write(Code.put)
             writer.write(UInt8(before == nil ? 0 : 1))
             before?.encode(into: &writer)
+        case .incremented(let sum):
+            writer.write(Code.incremented)
+            writer.writeSigned(sum)
         }
     }
 
@@ -184,6 +188,8 @@ extension OperationResult {
             self = .rangeDeleted(try KeyPage(from: &fields))
         case Code.put:
             self = .put(before: try fields.byte() == 0 ? nil : KeyEntry(from: &fields))
+        case Code.incremented:
+            self = .incremented(try fields.signedNumber())
         case let code:
             throw .unknownOperation(code)
         }
@@ -210,6 +216,8 @@ extension OperationFailure {
         static let noSpace: UInt8 = 35
         static let overPrefixQuota: UInt8 = 36
         static let tooManyQuotas: UInt8 = 37
+        static let notCounter: UInt8 = 38
+        static let counterOutOfBounds: UInt8 = 39
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -249,6 +257,12 @@ extension OperationFailure {
             writer.writeVarint(id)
         case .keyMissing(let key):
             writer.write(Code.keyMissing)
+            writer.writeCounted(key)
+        case .notCounter(let key):
+            writer.write(Code.notCounter)
+            writer.writeCounted(key)
+        case .counterOutOfBounds(let key):
+            writer.write(Code.counterOutOfBounds)
             writer.writeCounted(key)
         case .noSpace:
             writer.write(Code.noSpace)
@@ -303,6 +317,10 @@ extension OperationFailure {
             reason = .leaseExists(try fields.number())
         case Code.keyMissing:
             reason = .keyMissing(try fields.counted())
+        case Code.notCounter:
+            reason = .notCounter(try fields.counted())
+        case Code.counterOutOfBounds:
+            reason = .counterOutOfBounds(try fields.counted())
         case Code.noSpace:
             reason = .noSpace
         case Code.overPrefixQuota:

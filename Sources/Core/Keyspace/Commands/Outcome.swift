@@ -50,7 +50,7 @@ extension OperationResult {
     /// Whether the operation has changed a key, and so its entry the revision.
     public var changesKeys: Bool {
         switch self {
-        case .set, .appended, .put: true
+        case .set, .appended, .put, .incremented: true
         case .deleted(let previous): previous != nil
         case .rangeDeleted(let page): page.count > 0
         case .transaction(let results, _): results.contains(where: \.changesKeys)
@@ -61,7 +61,7 @@ extension OperationResult {
     fileprivate var hasValues: Bool {
         switch self {
         case .value, .deleted, .keys: true
-        case .pong, .set, .length, .appended: false
+        case .pong, .set, .length, .appended, .incremented: false
         case .transaction(let results, _): results.contains(where: \.hasValues)
         case .range(let page), .rangeDeleted(let page): !page.entries.isEmpty
         case .put(let before): before != nil
@@ -110,6 +110,8 @@ public struct OperationFailure: Error, Hashable, Sendable {
         case revisionAhead(newest: UInt64)
         /// A put was to keep what the key has, and there is no such key.
         case keyMissing(Bytes)
+        /// An increment found a value that is no 64-bit integer, or its sum is out of bounds.
+        case notCounter(Bytes), counterOutOfBounds(Bytes)
         /// There is no such lease (any more).
         case leaseUnknown(UInt64)
         /// A lease was to be granted under an id that another one has.
@@ -179,6 +181,11 @@ public struct OperationFailure: Error, Hashable, Sendable {
             return Failure(.outOfRange, "\(place)that revision is in the future: the newest is \(newest)\(nothing)")
         case .keyMissing(let key):
             return Failure(.failedPrecondition, "\(place)key \(key.brief) not found, so its value or lease cannot be kept\(nothing)")
+        case .notCounter(let key):
+            let problem = "key \(key.brief) does not hold a decimal integer of 64 bits"
+            return Failure(.failedPrecondition, place + problem + nothing, reason: .notCounter)
+        case .counterOutOfBounds(let key):
+            return Failure(.failedPrecondition, "\(place)counter \(key.brief) would be out of bounds\(nothing)", reason: .counterOutOfBounds)
         case .leaseUnknown(let id):
             return Failure(.notFound, "\(place)lease \(id) not found or expired: grant a new one\(nothing)")
         case .leaseExists(let id):

@@ -10,6 +10,8 @@ extension Keyspace {
     /// Nil when there is no such lease; 0 when it has ended and an entry is needed for what is left of its keys.
     public func timeToLive(of lease: UInt64) -> UInt64? { contents.leases.terms(of: lease).map { $0.isOver ? 0 : $0.ttlMs } }
 
+    public func entry(of key: Bytes) -> KeyEntry? { contents.map.record(for: key).map(KeyEntry.init) }
+
     public func isLeased(_ key: Bytes) -> Bool { contents.map.record(for: key)?.lease ?? 0 != 0 }
 
     /// Nil if the lease is unknown, or its keys are too many to list on the loop.

@@ -18,7 +18,7 @@ struct PlainSet {
         var at = 0
         guard version == Command.version || Command.foldedVersions.contains(version) && Self.passNumber(bytes, &at) else { return nil }
         // With less, the comparison could use up the allowance.
-        if version == Command.allowingVersion, Self.number(bytes, &at) ?? 0 < 20 + bytes.count / Keyspace.bytesPerWork { return nil }
+        if Command.hasAllowance(version: version), Self.number(bytes, &at) ?? 0 < 20 + bytes.count / Keyspace.bytesPerWork { return nil }
         var compared: (condition: Range<Int>, key: Range<Int>)?
         if version >= Command.conditionalVersion {
             compared = Self.compared(bytes, &at, version)

@@ -76,6 +76,7 @@ extension Replica {
                 case .quotas: .needsFinalizing("this request")
                 case .prefixQuotas: .needsFinalizing("a quota for a prefix")
                 case .prefixRates: .needsFinalizing("this request")
+                case .counters: .needsFinalizing("increment")
                 default: .rangesUnknown
                 }
             return core.answer(request.id, size: request.size, .failed(failure), into: &effects)

@@ -106,7 +106,7 @@ extension Request.Body {
             let parts = try? Command.unfold(proposal.data, version: proposal.version)
         else { return self }
         proposal.data = Command.fold(parts.command, awaited: parts.awaited, allowance: allowance)
-        proposal.version = Command.allowingVersion
+        proposal.version = Command.allowingVersion(of: parts.command)
         return .propose(proposal, isForwarded: isForwarded)
     }
 

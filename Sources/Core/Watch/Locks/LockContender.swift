@@ -5,12 +5,12 @@ public import Keyspace
 /// holds the lock, and every other one waits for the key before it. An election is a lock whose keys have values.
 ///
 /// The caller writes `entering`. Unless the lock `wasFree`, it reads the `queue` linearizably, and reads it again after each wait. If the
-/// call ends before it holds the lock, the caller writes `leaving`.
+/// call ends before it holds the lock, the caller writes `leaving`, unless it `keepsPlace`.
 public struct LockContender: Sendable {
     public enum Turn: Sendable {
         case holds
         /// Wait for a change that this request finds after the revision of the read.
-        case waits(WatchRequest)
+        case waits(WatchRequest, obstacle: KeyEntry?)
         /// Its key is gone, with its lease or by an unlock.
         case expired
     }
@@ -27,23 +27,36 @@ public struct LockContender: Sendable {
     public private(set) var revision: UInt64 = 0
     /// The queue was empty when the key entered it, so the call holds the lock as of `revision`.
     public private(set) var wasFree = false
-    private let value: Bytes?
+    /// A native call leaves its key in the queue when it ends, and its repeat does not write that key again.
+    public let keepsPlace: Bool
+    private let prefix: Bytes
+    private let value: Value?
     private var tries = 1
     @_spi(Sabotage) public var sabotage: Sabotage?
 
     /// A nil `value` keeps the value of a key that the lease has already.
-    public init(prefix: Bytes, lease: UInt64, value: Bytes?) {
-        (queue, key, self.lease, self.value) = (.prefix(prefix), prefix.appending(Bytes(utf8: String(lease, radix: 16))), lease, value)
+    public init(prefix: Bytes, lease: UInt64, value: Value?, keepsPlace: Bool = false) {
+        queue = .prefix(prefix)
+        key = prefix.appending(Bytes(utf8: String(lease, radix: 16)))
+        self.prefix = prefix
+        self.lease = lease
+        self.value = value
+        self.keepsPlace = keepsPlace
     }
 
-    /// Makes the key, unless it is there: one lease has one place. A repeat writes the key again, so that no earlier call can leave
-    /// that place.
+    /// Whether a key of the queue is data, or belongs to a nested name.
+    static func isObstacle(_ entry: KeyEntry, under prefix: Bytes) -> Bool {
+        entry.lease == 0 || entry.key.withUnsafeBytes { $0.dropFirst(prefix.count).contains(UInt8(ascii: "/")) }
+    }
+
+    /// Makes the key, unless it is there: one lease has one place. A repeat of etcd's call writes the key again, so that no earlier
+    /// call can leave that place.
     public var entering: Command {
-        let make = Operation.setLeased(key: key, value: .data(value ?? Bytes()), lease: .granted(id: lease))
-        let rewrite = Operation.put(KeyPut(key, value.map { .data($0) }, lease: nil, wantsBefore: true))
+        let make = Operation.setLeased(key: key, value: value ?? .data(Bytes()), lease: .granted(id: lease))
+        let again = keepsPlace ? Operation.get(key: key) : .put(KeyPut(key, value, lease: nil, wantsBefore: true))
         // No key was created at revision 0, so this comparison fails at the first key of the queue.
         let isEmpty = Operation.transact(Transaction(if: [Condition(queue, .equal, .created(0))], []))
-        return .transaction(Transaction(if: [Condition(.key(key), .equal, .created(0))], [isEmpty, make], otherwise: [rewrite]))
+        return .transaction(Transaction(if: [Condition(.key(key), .equal, .created(0))], [isEmpty, make], otherwise: [again]))
     }
 
     /// Whether to write `entering` once more.
@@ -56,6 +69,7 @@ public struct LockContender: Sendable {
         (created, revision) = (outcome.revision, outcome.revision)
         guard case .transaction(let results, _) = outcome.result else { return }
         if case .put(let old?)? = results.first { created = old.created }
+        if case .value(_, _, let old, _, _)? = results.first { created = old }
         if case .transaction(_, let isEmpty)? = results.first { wasFree = isEmpty || sabotage == .lockSkipsQueue }
     }
 
@@ -65,7 +79,16 @@ public struct LockContender: Sendable {
         // A repeat keeps its place, so only `created` gives the order.
         let earlier = keys.lazy.filter { (sabotage == .lockOrderedByWrite ? $0.modified : $0.created) < created }
         guard let before = earlier.max(by: { $0.created < $1.created }) else { return .holds }
-        return .waits(WatchRequest(.key(before.key), only: .delete))
+        let obstacle = earlier.filter { [prefix] in Self.isObstacle($0, under: prefix) }.min { $0.created < $1.created }
+        return .waits(WatchRequest(.key(before.key), only: .delete), obstacle: obstacle)
+    }
+
+    /// The same for a long queue. Nil if the index must be built again first.
+    ///
+    /// A newcomer may wait for the last key of an older index, so that many arrivals share one build when they wake.
+    public func turn(by index: inout QueueIndex, isNewcomer: Bool, in store: QueueIndex.Lookup) -> Turn? {
+        guard isNewcomer || index.revision >= created, let earlier = index.keys(before: created, in: store) else { return nil }
+        return turn(among: earlier + [store(key)].compactMap(\.self))
     }
 
     /// Deletes the key, unless a later call has written it.

@@ -53,17 +53,12 @@ extension Wire.Codec {
             element.pointee.request_case = SWIFTWATER__V1__OPERATION__REQUEST_DELETE
             element.pointee.delete_ = request
         case .append(let key, let addition), .appendItem(let key, let addition):
+            let isItem = if case .appendItem = operation { true } else { false }
             element.pointee.request_case = SWIFTWATER__V1__OPERATION__REQUEST_APPEND
-            element.pointee.append = arena.make(swiftwater__v1__append_request__init)
-            element.pointee.append.pointee.key = ProtobufCBinaryData(borrowing: key)
-            element.pointee.append.pointee.request_id = build(requestID)
-            if case .append = operation {
-                element.pointee.append.pointee.addition_case = SWIFTWATER__V1__APPEND_REQUEST__ADDITION_SUFFIX
-                element.pointee.append.pointee.suffix = ProtobufCBinaryData(borrowing: addition)
-            } else {
-                element.pointee.append.pointee.addition_case = SWIFTWATER__V1__APPEND_REQUEST__ADDITION_ITEM
-                element.pointee.append.pointee.item = ProtobufCBinaryData(borrowing: addition)
-            }
+            element.pointee.append = appendRequest(key, addition, isItem: isItem, requestID)
+        case .increment(let increment):
+            element.pointee.request_case = SWIFTWATER__V1__OPERATION__REQUEST_INCREMENT
+            element.pointee.increment = incrementRequest(increment, requestID)
         case .keys(let prefix, let startAfter, let limit):
             let request = arena.make(swiftwater__v1__keys_request__init)
             request.pointee.prefix = ProtobufCBinaryData(borrowing: prefix)
@@ -89,6 +84,39 @@ extension Wire.Codec {
             element.pointee.set = setRequest(put, requestID)
         }
         return element
+    }
+
+    private func appendRequest(
+        _ key: Bytes, _ addition: Bytes, isItem: Bool, _ requestID: Wire.RequestID?
+    ) -> UnsafeMutablePointer<Swiftwater__V1__AppendRequest> {
+        let request = arena.make(swiftwater__v1__append_request__init)
+        request.pointee.key = ProtobufCBinaryData(borrowing: key)
+        request.pointee.request_id = build(requestID)
+        if isItem {
+            request.pointee.addition_case = SWIFTWATER__V1__APPEND_REQUEST__ADDITION_ITEM
+            request.pointee.item = ProtobufCBinaryData(borrowing: addition)
+        } else {
+            request.pointee.addition_case = SWIFTWATER__V1__APPEND_REQUEST__ADDITION_SUFFIX
+            request.pointee.suffix = ProtobufCBinaryData(borrowing: addition)
+        }
+        return request
+    }
+
+    private func incrementRequest(
+        _ increment: KeyIncrement, _ requestID: Wire.RequestID?
+    ) -> UnsafeMutablePointer<Swiftwater__V1__IncrementRequest> {
+        let request = arena.make(swiftwater__v1__increment_request__init)
+        request.pointee.key = ProtobufCBinaryData(borrowing: increment.key)
+        request.pointee.by = increment.amount
+        request.pointee.ttl_ms = increment.ttlMs ?? 0
+        request.pointee.request_id = build(requestID)
+        if increment.bounds != Int64.min...Int64.max {
+            request.pointee.lower_bound_case = SWIFTWATER__V1__INCREMENT_REQUEST__LOWER_BOUND_MIN
+            request.pointee.min = increment.bounds.lowerBound
+            request.pointee.upper_bound_case = SWIFTWATER__V1__INCREMENT_REQUEST__UPPER_BOUND_MAX
+            request.pointee.max = increment.bounds.upperBound
+        }
+        return request
     }
 
     private func transactRequest(
@@ -179,6 +207,7 @@ extension Wire.Path {
         case .strlen: kvStrlen
         case .delete: kvDelete
         case .append, .appendItem: kvAppend
+        case .increment: kvIncrement
         case .keys: kvKeys
         // There is no other call for a `deleteRange`.
         case .transact, .deleteRange: kvTransact

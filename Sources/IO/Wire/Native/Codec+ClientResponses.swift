@@ -47,6 +47,10 @@ extension Wire.Codec {
             try unpack(swiftwater__v1__append_response__unpack, "AppendResponse", span) { response in
                 Outcome(revision: response.revision, result: .single(.appended(length: response.length)))
             }
+        case .increment:
+            try unpack(swiftwater__v1__increment_response__unpack, "IncrementResponse", span) { response in
+                Outcome(revision: response.revision, result: .single(.incremented(response.value)))
+            }
         case .keys:
             try decodeKeys(span)
         case .transact, .deleteRange:
@@ -82,7 +86,7 @@ extension Wire.Codec {
             try unpack(swiftwater__v1__keys_response__unpack, "KeysResponse", span) { $0.header?.pointee.value }
         case .past(_, let operation):
             try decodeHeader(ofResponseTo: operation, span)
-        case .ping, .set, .setLeased, .delete, .append, .appendItem, .transact, .range, .deleteRange, .put:
+        case .ping, .set, .setLeased, .delete, .append, .appendItem, .transact, .range, .deleteRange, .put, .increment:
             nil
         }
     }
@@ -163,6 +167,7 @@ extension Swiftwater__V1__OperationResult {
             case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_STRLEN: .length(strlen.pointee.length)
             case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_DELETE: try delete_.pointee.result
             case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_APPEND: .appended(length: append.pointee.length)
+            case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_INCREMENT: .incremented(increment.pointee.value)
             case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_KEYS: .keys(keys.pointee.list)
             case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_TRANSACT: try transact.pointee.result
             case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_RANGE: try range.pointee.result

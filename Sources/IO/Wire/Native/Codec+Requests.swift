@@ -53,6 +53,12 @@ extension Wire.Codec {
                 command: Command.single(try request.operation).encode(), requestID: read(request.request_id))
         }
     }
+
+    public func decodeIncrement(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.WriteRequest {
+        try unpack(swiftwater__v1__increment_request__unpack, "IncrementRequest", span) { request throws(Wire.DecodeFailure) in
+            Wire.WriteRequest(command: Command.single(try request.operation).encode(), requestID: read(request.request_id))
+        }
+    }
 }
 
 @inline(__always)
@@ -190,6 +196,18 @@ extension Swiftwater__V1__AppendRequest {
     }
 }
 
+extension Swiftwater__V1__IncrementRequest {
+    fileprivate var operation: Operation {
+        get throws(Wire.DecodeFailure) {
+            let least = lower_bound_case == SWIFTWATER__V1__INCREMENT_REQUEST__LOWER_BOUND_MIN ? min : .min
+            let greatest = upper_bound_case == SWIFTWATER__V1__INCREMENT_REQUEST__UPPER_BOUND_MAX ? max : .max
+            guard least <= greatest else { throw .inconsistent("min is greater than max") }
+            let ttlMs = ttl_ms == 0 ? nil : try ttl_ms.timeToLive
+            return .increment(KeyIncrement(try key.key, by: by, ttlMs: ttlMs, within: least...greatest))
+        }
+    }
+}
+
 extension Swiftwater__V1__Value {
     var value: Value {
         get throws(Wire.DecodeFailure) {
@@ -235,6 +253,9 @@ extension Swiftwater__V1__Operation {
             case SWIFTWATER__V1__OPERATION__REQUEST_APPEND:
                 guard append.pointee.request_id == nil else { throw .misplaced("request_id") }
                 return try append.pointee.operation
+            case SWIFTWATER__V1__OPERATION__REQUEST_INCREMENT:
+                guard increment.pointee.request_id == nil else { throw .misplaced("request_id") }
+                return try increment.pointee.operation
             case SWIFTWATER__V1__OPERATION__REQUEST_TRANSACT:
                 guard transact.pointee.request_id == nil else { throw .misplaced("request_id") }
                 return .transact(try transact.pointee.transaction)

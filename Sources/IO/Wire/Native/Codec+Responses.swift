@@ -42,8 +42,9 @@ extension Wire.Codec {
             response.pointee.header = build(header)
             element.pointee.response_case = SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_GET
             element.pointee.get = response
-        case .set:
+        case .set, .put:
             let response = arena.make(swiftwater__v1__set_response__init)
+            if case .put(let before?) = result { response.pointee.previous = build(before) }
             response.pointee.revision = revision
             element.pointee.response_case = SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_SET
             element.pointee.set = response
@@ -84,14 +85,18 @@ extension Wire.Codec {
         case .rangeDeleted(let page):
             element.pointee.response_case = SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_DELETE_RANGE
             element.pointee.delete_range = deleteRangeResponse(page)
-        case .put(let before):
-            let response = arena.make(swiftwater__v1__set_response__init)
-            response.pointee.revision = revision
-            response.pointee.previous = before.map { build($0) }
-            element.pointee.response_case = SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_SET
-            element.pointee.set = response
+        case .incremented(let sum):
+            element.pointee.response_case = SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_INCREMENT
+            element.pointee.increment = incrementResponse(sum, revision)
         }
         return element
+    }
+
+    private func incrementResponse(_ sum: Int64, _ revision: UInt64) -> UnsafeMutablePointer<Swiftwater__V1__IncrementResponse> {
+        let response = arena.make(swiftwater__v1__increment_response__init)
+        response.pointee.value = sum
+        response.pointee.revision = revision
+        return response
     }
 
     private func rangeResponse(_ page: KeyPage) -> UnsafeMutablePointer<Swiftwater__V1__RangeResponse> {

@@ -93,6 +93,27 @@ extension Wire.Codec {
         }
     }
 
+    public func decodeProgress(_ span: RawSpan) throws(Wire.DecodeFailure) -> (keys: KeyRange, after: UInt64) {
+        try unpack(swiftwater__v1__progress_request__unpack, "ProgressRequest", span) { request throws(Wire.DecodeFailure) in
+            let keys: KeyRange
+            switch request.keys_case {
+            case SWIFTWATER__V1__PROGRESS_REQUEST__KEYS_KEY: keys = .key(try request.key.key)
+            case SWIFTWATER__V1__PROGRESS_REQUEST__KEYS_PREFIX: keys = .prefix(try request.prefix.bound("prefix"))
+            case SWIFTWATER__V1__PROGRESS_REQUEST__KEYS_SPAN: keys = try request.span.pointee.range
+            default: throw .missing("key, prefix or span")
+            }
+            return (keys, request.after_revision)
+        }
+    }
+
+    public func encodeProgress(revision: UInt64, lastChange: UInt64, cluster: ClusterID) -> Bytes {
+        let message = arena.make(swiftwater__v1__progress_response__init)
+        message.pointee.revision = revision
+        message.pointee.last_change = lastChange
+        message.pointee.cluster_id = cluster.rawValue
+        return pack(message)
+    }
+
     func build(_ change: KeyChange) -> UnsafeMutablePointer<Swiftwater__V1__Change> {
         let message = arena.make(swiftwater__v1__change__init)
         message.pointee.key = ProtobufCBinaryData(borrowing: change.key)

@@ -27,7 +27,8 @@ extension Status {
         case .keyMissing: self = EtcdStatus.keyNotFound
         case .looksTooMuch, .resultTooLarge: self = EtcdStatus.requestTooLarge
         case .overAllowance: self = EtcdStatus.timedOut
-        case .wrongKind, .valueTooLarge, .mirrors, .overPrefixQuota, .tooManyQuotas, .sessionExpired, .sequenceForgotten, .answerForgotten:
+        case .wrongKind, .valueTooLarge, .mirrors, .overPrefixQuota, .tooManyQuotas, .sessionExpired, .sequenceForgotten, .answerForgotten,
+            .notCounter, .counterOutOfBounds:
             self.init(etcd: failure.refusal(inTransaction: false))
         }
     }
@@ -66,7 +67,7 @@ extension Status {
         case .tooFewStarted: Status(.failedPrecondition, "etcdserver: re-configuration failed due to not enough started members")
         case .tooFewConnected: Status(.unavailable, "etcdserver: unhealthy cluster")
         // etcd has no such limits, and does not answer while it starts.
-        case .atLimit, .overPrefixQuota, .starting, .repairing, .other: nil
+        case .atLimit, .overPrefixQuota, .starting, .repairing, .notFinalized, .notCounter, .counterOutOfBounds, .other: nil
         }
     }
 

@@ -17,11 +17,51 @@ public struct Locks {
     public func acquire(
         _ call: Call, _ name: Bytes, lease: UInt64, value: Bytes?, then: @escaping (LockContender, _ revision: UInt64) -> Void
     ) {
-        guard admit(waiter: call) else { return }
-        guard name.count <= Self.longestName else {
-            return call.fail(Failure(.invalidArgument, "a lock or election name must be at most \(Self.longestName) bytes"))
+        guard admit(waiter: call), accept(name, for: call) else { return }
+        withLease(lease, for: call) { lease in
+            let queue = LockQueue(name, for: call)
+            LockWaiter(queue, LockContender(prefix: queue.prefix, lease: lease, value: value.map(Value.data)), then: then).enter()
         }
-        withLease(lease, for: call) { LockWaiter(LockQueue(name, for: call), lease: $0, value: value, then: then).enter() }
+    }
+
+    /// Serves `Lease.Lock`: reports the caller's state until it holds the lock, and then ends the call.
+    public func acquire(_ call: Call, _ request: Wire.LockRequest, send: @escaping (Wire.LockStatus) -> Void) {
+        call.visit?.note("lock \(request.name.brief)")
+        guard !request.name.isEmpty, request.lease != 0 else {
+            return call.fail(Failure(.invalidArgument, "a lock needs a name and a lease"))
+        }
+        guard admit(waiter: call), accept(request.name, for: call) else { return }
+        call.exchange.countRequest()
+        func status(of place: LockContender, at revision: UInt64) -> Wire.LockStatus {
+            Wire.LockStatus(key: place.key, token: place.created, revision: revision, cluster: call.store.cluster.id)
+        }
+        let queue = LockQueue(request.name, for: call)
+        let contender = LockContender(prefix: queue.prefix, lease: request.lease, value: request.value, keepsPlace: true)
+        let waiter = LockWaiter(queue, contender) { place, revision, obstacle in
+            var waiting = status(of: place, at: revision)
+            waiting.blockingKey = obstacle?.key
+            waiting.obstacle = obstacle.map { Self.explanation(of: $0, blocking: request.name) }
+            send(waiting)
+        } then: { place, revision in
+            var held = status(of: place, at: revision)
+            held.isHeld = true
+            send(held)
+            call.finish()
+        }
+        waiter.enter()
+    }
+
+    private static func explanation(of obstacle: KeyEntry, blocking name: Bytes) -> String {
+        guard obstacle.lease == 0 else {
+            return "the key \(obstacle.key.brief) belongs to a nested name, and blocks the lock \(name.brief): use names that do not nest"
+        }
+        return "the key \(obstacle.key.brief) has no lease, and blocks the lock \(name.brief): delete that key, or choose another name"
+    }
+
+    private func accept(_ name: Bytes, for call: Call) -> Bool {
+        guard name.count > Self.longestName else { return true }
+        call.fail(Failure(.invalidArgument, "a lock or election name must be at most \(Self.longestName) bytes"))
+        return false
     }
 
     /// Others wait for this write, so it uses the scheduler's reserved share. `created`: only if that revision created the key.
@@ -55,7 +95,7 @@ public struct Locks {
     /// Only calls that wait for another client take a place: the waiters depend on the other calls.
     private func admit(waiter call: Call) -> Bool {
         guard call.hold(.lockWaiters) else {
-            call.fail(EtcdStatus.tooManyRequests)
+            if call.dialect == .native { call.fail(call.store.ledger.refusal(.lockWaiters)) } else { call.fail(EtcdStatus.tooManyRequests) }
             return false
         }
         call.exchange.countAsIdle()

@@ -128,6 +128,13 @@ extension CommandReference {
             arguments: [.key, .value],
             examples: [("append greeting ', world'", "OK"), ("append --item pets mouse", "OK")]),
         CommandReference(
+            name: "increment", aliases: ["incr"], chapter: .keys, synopsis: ["K"], summary: "add to a counter and print the sum",
+            details: ["A counter is a decimal integer of 64 bits. A missing key counts as 0."],
+            options: [
+                Option(name: "--by", value: "N", meaning: "add N, which may be negative (default 1)"),
+                Option(name: "--ttl", value: "TIME", meaning: "if this creates the key, it expires after this long"),
+            ], arguments: [.key], examples: [("increment visits", "1"), ("increment visits --by 10", "11")]),
+        CommandReference(
             name: "strln", aliases: ["strlen"], chapter: .keys, synopsis: ["K"],
             summary: "print a value's length in bytes, or a list's in items",
             details: ["A missing key has length 0."], options: [consistency, past], arguments: [.key], examples: [("strln greeting", "12")]),
@@ -164,7 +171,7 @@ extension CommandReference {
             name: "transaction", chapter: .keys, synopsis: ["'OPERATION; OPERATION; …'"],
             summary: "run several operations atomically",
             details: [
-                "The operations are get, set, strln, del, append and keys; later ones see earlier ones.",
+                "The operations are get, set, strln, del, append, increment and keys; later ones see earlier ones.",
                 "Prints one result per line. If an operation fails, none is applied and the error names it.",
                 "At the prompt the command name is optional: set a b; append a 1; get a",
                 "Conditions come first: if revision a = 5; set a b; else; get a (see help if). If one fails,",

@@ -19,7 +19,7 @@ enum Habits {
         (["txn", "multi", "exec", "mset"], "transaction 'set a 1; set b 2'"), (["rpush"], "append --item K V"), (["lrange"], "get K"),
         (["llen"], "strlen K"), (["info", "endpoint"], "status"), (["subscribe", "monitor"], "watch [PREFIX]"),
         (["member"], "members, add-server, set-member or remove-server"), (["move-leader"], "transfer-leadership NAME"),
-        (["snapshot"], "backup, restore or inspect"),
+        (["snapshot"], "backup, restore or inspect"), (["incrby", "decr", "decrby", "decrement"], "increment --by N K"),
     ]
 
     /// Replaces another tool's name for a command with ours.

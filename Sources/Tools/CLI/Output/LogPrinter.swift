@@ -117,6 +117,8 @@ package struct LogPrinter: Sendable {
         case .delete(let key): typed("del", [key])
         case .append(let key, let suffix): typed("append", [key, suffix])
         case .appendItem(let key, let item): typed("append --item", [key, item])
+        case .increment(let increment):
+            typed("increment --by \(increment.amount)" + (increment.ttlMs.map { " " + option(.own(ttlMs: $0)) } ?? ""), [increment.key])
         case .keys(let prefix, _, _): prefix.isEmpty ? "keys" : typed("keys", [prefix])
         case .transact(let transaction): "transaction " + Quoting.word(Bytes(utf8: typed(transaction)))
         case .past(let revision, let operation): typed(operation, at: revision)
@@ -217,6 +219,8 @@ extension LogPrinter {
         case .delete: return named("del")
         case .append(_, let suffix): return named("append", [("suffix", ResultPrinter.json(suffix))])
         case .appendItem(_, let item): return named("append", [("item", ResultPrinter.json(item))])
+        case .increment(let increment):
+            return named("increment", [("by", increment.amount)] + (increment.ttlMs.map { [("ttl_ms", $0)] } ?? []))
         case .keys(let prefix, _, _): return named("keys", [("prefix", ResultPrinter.json(prefix))])
         case .transact(let transaction): return named("transaction", json(transaction))
         case .past(let revision, let operation):

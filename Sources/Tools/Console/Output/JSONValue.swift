@@ -15,6 +15,7 @@ extension JSONText: JSONValue {
 extension String: JSONValue { package var json: JSONText { .string(self) } }
 extension Bool: JSONValue { package var json: JSONText { .bool(self) } }
 extension Int: JSONValue { package var json: JSONText { .integer(Int64(self)) } }
+extension Int64: JSONValue { package var json: JSONText { .integer(self) } }
 extension UInt64: JSONValue { package var json: JSONText { .unsigned(self) } }
 extension Double: JSONValue { package var json: JSONText { .number(self) } }
 extension Term: JSONValue { package var json: JSONText { .unsigned(rawValue) } }

@@ -101,6 +101,7 @@ package struct ResultPrinter: Sendable {
         switch result {
         case .pong: Array("PONG".utf8)
         case .set, .appended: Array("OK".utf8)
+        case .incremented(let sum): Array("\(sum)".utf8)
         case .length(let length): Array("\(length)".utf8)
         case .value(let value, _, _, _, _): bytes(value)
         case .deleted(let previous): bytes(previous)
@@ -197,6 +198,7 @@ extension ResultPrinter {
         case .length(let length): return key + [("length", length)]
         case .deleted(let previous): return key + [("previous", Self.json(previous))] + after
         case .appended(let length): return key + [("length", length)] + after
+        case .incremented(let sum): return key + [("value", sum)] + after
         case .keys(let keys): return [("keys", keys.map(Self.json))]
         case .transaction(let results, let succeeded):
             guard case .transact(let transaction) = operation else { return [] }

@@ -85,6 +85,7 @@ extension Operation {
             case .delete: ("del", .null)
             case .append(_, let suffix): ("append", suffix.json)
             case .appendItem(_, let item): ("append-item", item.json)
+            case .increment(let increment): ("increment", .integer(increment.amount))
             case .keys(_, let after, let limit):
                 ("keys", after.isEmpty && limit == 0 ? .null : .object([("after", after.json), ("limit", .unsigned(limit))]))
             case .transact: ("transaction", .null)
@@ -107,6 +108,7 @@ extension OperationResult {
         case .pong, .set: .null
         case .value(let value, _, _, _, _), .deleted(let value): value?.json ?? .null
         case .length(let length), .appended(let length): .unsigned(length)
+        case .incremented(let sum): .integer(sum)
         case .keys(let keys): .array(keys.map(\.json))
         case .transaction(let results, let succeeded): .answers(results, succeeded)
         case .range(let page), .rangeDeleted(let page): .array(page.entries.map { .array([$0.key.json, $0.value.json]) })

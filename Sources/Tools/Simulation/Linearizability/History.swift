@@ -20,6 +20,7 @@ public import Keyspace
 ///       del          a key   null                              the value that was there, or null
 ///       append       a key   what comes behind                 the length afterwards
 ///       append-item  a key   the item                          the number of items afterwards
+///       increment    a key   the amount                        the sum
 ///       keys         prefix  null, or {"after":K,"limit":N}    the keys, in byte order
 ///       range        first   the first key behind, or null     [[a key, its value],…] in byte order
 ///       del-range    first   the first key behind, or null     the same: what was deleted

@@ -154,6 +154,7 @@ struct LineReader {
             let item = try bytes(argument, "arg")
             guard item.isValidUTF8 else { throw Failure(what: "an item is text") }
             return .appendItem(key: key, item: item)
+        case "increment": return .increment(KeyIncrement(key, by: try integer(argument, "arg")))
         case "keys": return try keys(key, argument)
         case "range": return .range(RangeQuery(.span(from: key, before: try end(argument))))
         case "del-range": return .deleteRange(.span(from: key, before: try end(argument)), wantsBefore: true)
@@ -201,6 +202,7 @@ struct LineReader {
         case .delete: return .deleted(previous: try optional(out))
         case .strlen: return .length(try length(out))
         case .append, .appendItem: return .appended(length: try length(out))
+        case .increment: return .incremented(try integer(out, "out"))
         case .keys:
             guard case .array(let values) = out else { throw Failure(what: "\"out\" of keys is an array") }
             var keys: [Bytes] = []
@@ -246,6 +248,12 @@ struct LineReader {
             return OperationFailure(operation: Int(place), reason: .wrongKind(key: key, holds: name == "data" ? .data : .list))
         default: throw Failure(what: "operation \(place) cannot fail for the kind of a value")
         }
+    }
+
+    private static func integer(_ json: JSONText, _ name: String) throws(Failure) -> Int64 {
+        if case .integer(let number) = json { return number }
+        guard case .unsigned(let number) = json, number <= Int64.max else { throw Failure(what: "\"\(name)\" is no integer of 64 bits") }
+        return Int64(number)
     }
 
     static func length(_ json: JSONText) throws(Failure) -> UInt64 {

@@ -8,7 +8,7 @@ struct LinearizabilityProblem {
     /// What an operation asks of one key, and what it says it saw there.
     struct Step {
         enum Verb: UInt8 {
-            case observe, set, delete, append
+            case observe, set, delete, append, increment
             /// Sees the key as it was before the operation. When it does not fit, `detours` says where to go on.
             case compare
 
@@ -24,6 +24,8 @@ struct LinearizabilityProblem {
             case other(Value?)
             /// It was so long; of an append: it was so long afterwards.
             case length(UInt64)
+            /// The result of an increment.
+            case sum(Int64)
             case exists(Bool)
             /// It was there and of this kind, and so the operation failed.
             case kind(Value.Kind)
@@ -36,6 +38,10 @@ struct LinearizabilityProblem {
         /// Of a set the value, of an append what comes behind: bytes, or a list of one.
         var argument: Value?
         var seen: Seen
+        /// Of an increment.
+        var amount: Int64 = 0
+        /// Some operation increments its key.
+        var isOfCounter = false
     }
 
     struct Call {
@@ -121,6 +127,7 @@ struct LinearizabilityProblem {
         let scope = Scope(sorted: keys.sorted(), isClosed: only != nil)
         operations.reserveCapacity(order.count)
         for place in order { add(all[place], place, until: until, scope) }
+        markCounters()
         findWriters()
         lookAhead()
         findTwins()
@@ -233,6 +240,9 @@ struct LinearizabilityProblem {
         case .delete: step.verb = .delete
         case .append(_, let suffix): (step.verb, step.argument) = (.append, .data(suffix))
         case .appendItem(_, let item): (step.verb, step.argument) = (.append, .list([item]))
+        case .increment(let increment):
+            step.verb = .increment
+            step.amount = increment.amount
         }
         switch (operation, result) {
         case (_, nil), (.set, .set?), (.setLeased, .set?): break
@@ -240,6 +250,7 @@ struct LinearizabilityProblem {
         case (.strlen, .length(let length)?): step.seen = .length(length)
         case (.delete, .deleted(let previous)?): step.seen = .value(previous)
         case (.append, .appended(let length)?), (.appendItem, .appended(let length)?): step.seen = .length(length)
+        case (.increment, .incremented(let sum)?): step.seen = .sum(sum)
         default: step.seen = .impossible
         }
         steps.append(step)
@@ -300,6 +311,11 @@ struct LinearizabilityProblem {
 
     // MARK: All operations together
 
+    private mutating func markCounters() {
+        let counters = Set(steps.lazy.filter { $0.verb == .increment }.map(\.key))
+        for place in steps.indices where counters.contains(steps[place].key) { steps[place].isOfCounter = true }
+    }
+
     private mutating func findWriters() {
         writers = Array(repeating: [], count: keys.count)
         for (place, operation) in operations.enumerated() where operation.revision > 0 && !operation.isObserver {
@@ -323,7 +339,7 @@ struct LinearizabilityProblem {
             for touch in operations[place].touched { touched[Int(touch)].ahead = next[Int(touched[Int(touch)].key)] }
             for at in operations[place].steps.reversed() {
                 let step = steps[Int(at)]
-                if step.verb == .set { next[Int(step.key)] = -1 }
+                if step.verb == .set || step.verb == .increment { next[Int(step.key)] = -1 }
                 if case .value = step.seen, !isFork(at) { next[Int(step.key)] = at }
             }
             for touch in operations[place].touched { touched[Int(touch)].sight = next[Int(touched[Int(touch)].key)] }
@@ -345,7 +361,7 @@ struct LinearizabilityProblem {
             guard case .nothing = step.seen, !pieces.haveSeen(step) else { continue }
             operations[place].isSeen = false
             let twins = TwinClass(
-                key: step.key, verb: step.verb.rawValue, kind: step.argument?.kind, length: step.argument?.length ?? 0)
+                key: step.key, verb: step.verb.rawValue, kind: step.argument?.kind, length: step.argument?.length ?? 0, amount: step.amount)
             operations[place].twin = last[twins] ?? -1
             last[twins] = Int32(place)
         }
@@ -356,6 +372,7 @@ struct LinearizabilityProblem {
         var verb: UInt8
         var kind: Value.Kind?
         var length: UInt64
+        var amount: Int64
     }
 
     private mutating func giveMasks() {

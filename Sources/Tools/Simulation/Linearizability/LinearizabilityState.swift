@@ -185,8 +185,20 @@ struct KeyStates {
             default: return false
             }
             change(step.key, new, Self.hash(argument, after: old, hashes[key]))
+        case .increment:
+            guard let sum = Self.sum(of: values[key], step), Self.fits(values[key], step) else { return false }
+            let new = Value.data(Bytes(utf8: String(sum)))
+            change(step.key, new, Self.hash(new, after: nil, 0))
         }
         return true
+    }
+
+    /// Nil if the increment would fail.
+    private static func sum(of value: Value?, _ step: Step) -> Int64? {
+        guard let value else { return step.amount }
+        guard value.kind == .data, let number = Int64(value.content.utf8String ?? "") else { return nil }
+        let (sum, overflows) = number.addingReportingOverflow(step.amount)
+        return overflows ? nil : sum
     }
 
     /// Never 0, which is a missing key's.
@@ -205,6 +217,7 @@ struct KeyStates {
         case .length(let length) where step.verb == .append:
             (value?.length ?? 0) + (step.argument?.length ?? 0) == length && (value == nil || value?.kind == step.argument?.kind)
         case .length(let length): (value?.length ?? 0) == length
+        case .sum(let seen): sum(of: value, step) == seen
         case .exists(let exists): exists == (value != nil)
         case .kind(let kind): value?.kind == kind
         case .impossible: false
@@ -218,7 +231,8 @@ struct KeyStates {
         switch step.seen {
         case .nothing, .impossible: return nil
         case .value(nil): return nil
-        case .other: return false
+        case .other, .sum: return false
+        case .value where step.isOfCounter, .length where step.isOfCounter: return false
         case .value(let seen?):
             guard let value else { return false }
             return value.kind == seen.kind && seen.content.hasPrefix(value.content) ? false : nil

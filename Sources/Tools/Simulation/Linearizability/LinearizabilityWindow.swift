@@ -207,6 +207,7 @@ extension Operation {
         case .delete(let key): "del \(key.told)"
         case .append(let key, let suffix): "append \(key.told) \(suffix.told)"
         case .appendItem(let key, let item): "append --item \(key.told) \(item.told)"
+        case .increment(let increment): "increment --by \(increment.amount) \(increment.key.told)"
         case .keys(let prefix, _, _): "keys \(prefix.told)"
         case .transact(let transaction): "(\(transaction.told))"
         case .past(let revision, let operation): "\(operation.told) --at \(revision)"
@@ -223,6 +224,7 @@ extension OperationResult {
         case .pong: "PONG"
         case .value(let value, _, _, _, _), .deleted(let value): value?.told ?? "(nil)"
         case .set: "OK"
+        case .incremented(let sum): "\(sum)"
         case .length(let length), .appended(let length): "\(length)"
         case .keys(let keys): keys.map(\.told).joined(separator: " ")
         case .transaction(let results, let succeeded): "(\(results.told(succeeded)))"

@@ -41,6 +41,7 @@ extension Plan {
             drawPreparation(&dice)
             // Within the length that the seed draws, so that a shorter storm has the same faults as far as it goes.
             if hasArchive, dice.oneIn(2) { drawWrongClocks(within: length, &dice) }
+            workload.counters = dice.pick([0, 8, 30])
         case .installation: installations = [dice.pick([.installed, .automatic, .mishandled, .mishandled, .recovered, .recovered])]
         case .ailment where dice.oneIn(8):
             self.storm = .seconds(8)

@@ -31,6 +31,8 @@ public struct Workload: Sendable, Equatable {
     public var conditions = 8
     /// And so many read or delete ranges, or keep what a key has.
     public var ranges = 4
+    /// So many operations in 100 are on counters, instead of all the above.
+    public var counters = 0
     /// Of a hundred reads so many are answered by the member's own state, and only checked to be no older than what
     /// that member showed before.
     public var localReads = 10

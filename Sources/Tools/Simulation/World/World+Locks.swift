@@ -20,6 +20,10 @@ final class Contender {
     var wait: ChangeWait?
     /// Since when its member has known that no key is before its own.
     var dueSince: UInt64?
+    /// A native contender keeps its place, and treats every queue as a long one.
+    var isNative: Bool { number == 2 }
+    var index = QueueIndex()
+    var isNewcomer = false
 
     init(number: Int, _ plan: Plan) { (self.number, dice) = (number, SplitMix64(seed: Stream.locks.seed(of: plan.seed, number))) }
 }
@@ -45,9 +49,10 @@ extension World {
         contender.member = member.number
         contender.lock = nil
         guard contender.lease != 0 else { return ask(.grantLease(ttlMs: 3_600_000), .grant, for: contender) }
-        var lock = LockContender(prefix: Self.lockPrefix, lease: contender.lease, value: nil)
+        var lock = LockContender(prefix: Self.lockPrefix, lease: contender.lease, value: nil, keepsPlace: contender.isNative)
         lock.sabotage = plan.replicaLimits.sabotage
         contender.lock = lock
+        contender.isNewcomer = true
         ask(write(lock.entering), .enter, for: contender)
     }
 
@@ -73,7 +78,7 @@ extension World {
     func endCall(of contender: Contender) {
         let member = members[contender.member - 1]
         if let wait = contender.wait.take() { endWatch(wait.id, at: member) }
-        if let lock = contender.lock, lock.revision > 0, !contender.holdsLock, member.isUp {
+        if let lock = contender.lock, lock.revision > 0, !contender.holdsLock, !lock.keepsPlace, member.isUp {
             var request = Request(id: RequestID(member.calls.add(.nobody)), caller: .member, body: write(lock.leaving))
             request.isUrgent = true
             member.input.turn.requests.append(request)
@@ -117,10 +122,17 @@ extension World {
 
     private func takeTurn(_ contender: Contender, among keys: [KeyEntry], at revision: UInt64, _ member: Machine) {
         guard let lock = contender.lock else { return }
-        switch lock.turn(among: keys) {
+        let isNewcomer = exchange(&contender.isNewcomer, with: false)
+        let lookup: QueueIndex.Lookup = { key in keys.first { $0.key == key } }
+        switch contender.isNative ? lock.turn(by: &contender.index, isNewcomer: isNewcomer, in: lookup) : lock.turn(among: keys) {
+        case nil:
+            contender.index = QueueIndex(keys, under: Self.lockPrefix, at: revision, capacity: contender.dice.oneIn(2) ? 1 : 3)
+            contender.index.sabotage = plan.replicaLimits.sabotage
+            look(for: contender)
         case .expired: endCall(of: contender)
-        case .waits(let request):
-            var wait = ChangeWait(WatchID(listeners.add(.contender(contender))), request, by: .anonymous, client: .member)
+        case .waits(let request, _):
+            let id = WatchID(listeners.add(.contender(contender)))
+            var wait = ChangeWait(id, request, by: .anonymous, client: .member, limit: contender.isNative ? .seconds(2) : nil)
             wait.sabotage = plan.replicaLimits.sabotage
             contender.wait = wait
             tell(member, wait.begin(after: revision))

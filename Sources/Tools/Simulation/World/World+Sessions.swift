@@ -91,7 +91,8 @@ extension World {
             guard case .failed(let failure) = outcome.result else { return false }
             switch failure.reason {
             case .wrongKind, .valueTooLarge, .resultTooLarge, .looksTooMuch, .revisionCompacted, .revisionAhead, .leaseUnknown,
-                .leaseExists, .keyMissing, .mirrors, .auth, .overAllowance, .noSpace, .overPrefixQuota, .tooManyQuotas:
+                .leaseExists, .keyMissing, .mirrors, .auth, .overAllowance, .noSpace, .overPrefixQuota, .tooManyQuotas, .notCounter,
+                .counterOutOfBounds:
                 return false
             case .sessionExpired, .sequenceForgotten, .answerForgotten:
                 let slot = clients.pending[number].slot
