@@ -101,14 +101,15 @@ struct RetireArguments: Tool {
     private static func memberNames(
         in program: Program, _ connection: Grammar.Connection
     ) throws(UsageError) -> (names: [String]?, silent: [Endpoint]) {
-        var options = connection.timeout.map { ClientOptions(timeout: $0) } ?? ClientOptions()
-        // A member that hangs in its handshake must time out as one that hangs later does.
+        // A member that hangs in its handshake must time out as one that hangs later does. A short --timeout would cap the handshake's.
+        var options = ClientOptions()
         options.connectTimeout = options.statusTimeout * 2
         // A hook may run before the upgrade has created its certificates.
         options.credentials = try? program.credentials(connection)
         let client = Client(endpoints: try program.cluster(connection, options), options: options)
         defer { blocking { await client.close() } }
-        return blocking { await client.memberNames() }
+        let timeout = connection.timeout ?? options.timeout
+        return blocking { await client.memberNames(within: timeout) }
     }
 
     /// The result if none of the members runs, and the cluster gives no status. `stillListed` is nil if no endpoint has given its list.

@@ -6,9 +6,9 @@ import Wire
 extension Client {
     /// The names in the endpoints' own member lists, which need neither a user nor a quorum. It waits up to `timeout` for one list.
     /// `names` is nil without any, or if a member wants a certificate. `silent`: the endpoints at which an attempt timed out.
-    package func memberNames() async -> (names: [String]?, silent: [Endpoint]) {
-        let deadline = loop.now + options.timeout
-        let patience = min(options.statusTimeout, options.timeout)
+    package func memberNames(within timeout: Interval) async -> (names: [String]?, silent: [Endpoint]) {
+        let deadline = loop.now + timeout
+        let patience = min(options.statusTimeout, timeout)
         // A later attempt may end differently, when its connection's own timeout passes first.
         var silent: Set<Endpoint> = []
         while true {

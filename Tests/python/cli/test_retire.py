@@ -37,7 +37,7 @@ def test_the_exit_status_without_a_quorum(cluster, has_users):
 
 def test_an_endpoint_that_hangs_is_a_failure_whichever_timeout_ends_the_last_attempt(rig):
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        # The connection's own timeout of 4 s ends the second attempt.
+        # A handshake's own timeout ends the second attempt.
         rig.swiftwater("--endpoints", f"127.0.0.1:{silent.getsockname()[1]}", "--timeout=3s", "retire", f"n2={free_address()}", status=3)
 
 
