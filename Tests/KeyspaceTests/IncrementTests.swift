@@ -32,7 +32,9 @@ import Testing
     func extremes(number: Int64) throws {
         let command = Command.single(.increment(KeyIncrement("k", by: number, within: number...number)))
         #expect(try Command(decoding: Command.fold(command.encode(), awaited: 0), version: 7) == command)
-        let failures = [OperationFailure.Reason.notCounter("k"), .counterOutOfBounds("k")].map { OperationFailure(operation: 1, reason: $0) }
+        let failures = [OperationFailure.Reason.notCounter("k"), .counterOutOfBounds("k")].map {
+            OperationFailure(operation: 1, reason: $0)
+        }
         for result in [.single(.incremented(number))] + failures.map(Outcome.Result.failed) {
             let outcome = Outcome(revision: 3, result: result)
             #expect(try Outcome(decoding: outcome.encode()) == outcome)
@@ -84,7 +86,7 @@ import Testing
         try space.run(.increment(KeyIncrement("a")))
         let leases = (["lasting", "a", "b"] as [Bytes]).map { space.entry(of: $0)?.lease ?? .max }
         #expect(leases[0] == 0 && space.timeToLive(of: leases[1]) == 5_000 && space.timeToLive(of: leases[2]) == 7_000)
-        try space.run(.revoke(leases[1]))
+        try space.run(.revoke(id: leases[1]))
         #expect(try space.run(.increment(KeyIncrement("a"))).result == .single(.incremented(1)))
     }
 

@@ -33,9 +33,11 @@ import Testing
             guard let oldest = all.min(by: { $0.created < $1.created }) else { continue }
             let created = all[Int(dice.next(below: UInt64(all.count)))].created
             let lookup: QueueIndex.Lookup = { [keys = queue.keys] in keys[$0] }
-            #expect([nil, oldest].contains(index.oldest(in: lookup)))
+            let holder = index.oldest(in: lookup)
+            #expect(holder == nil || holder == oldest)
             if index.keys(before: created, in: lookup) == nil { index = queue.index(capacity: capacity) }
-            let earlier = try #require(index.keys(before: created, in: lookup))
+            let found = index.keys(before: created, in: lookup)
+            let earlier = try #require(found)
             #expect(earlier.isEmpty == (oldest.created == created) && earlier.allSatisfy { $0.created < created && all.contains($0) })
             guard capacity == 100, index.revision >= created else { continue }
             #expect(earlier.last?.created == all.map(\.created).filter { $0 < created }.max())
@@ -68,7 +70,8 @@ import Testing
         var index = queue.index(capacity: 9)
         let created = queue.revision - 1
         for expected: [Bytes] in [["a/data", "a/8"], ["a/b/7", "a/8"], ["a/8"]] {
-            #expect(index.keys(before: created) { [keys = queue.keys] in keys[$0] }?.map(\.key) == expected)
+            let found = index.keys(before: created) { [keys = queue.keys] in keys[$0] }
+            #expect(found?.map(\.key) == expected)
             queue.keys[expected[0]] = nil
         }
     }

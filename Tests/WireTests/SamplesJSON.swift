@@ -36,7 +36,8 @@ func json(_ operation: KeyOperation) -> [String: Any] {
     case .increment(let increment):
         merged(
             ["key": json(increment.key), "by": "\(increment.amount)", "ttl_ms": json(increment.ttlMs ?? 0)],
-            increment.bounds == Int64.min...Int64.max ? nil : ["min": "\(increment.bounds.lowerBound)", "max": "\(increment.bounds.upperBound)"])
+            increment.bounds == Int64.min...Int64.max
+                ? nil : ["min": "\(increment.bounds.lowerBound)", "max": "\(increment.bounds.upperBound)"])
     case .keys(let prefix, let startAfter, let limit):
         ["prefix": json(prefix), "start_after": json(startAfter), "limit": json(limit)]
     case .transact(let transaction): json(transaction)

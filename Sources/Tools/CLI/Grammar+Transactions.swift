@@ -43,7 +43,8 @@ extension Grammar {
                 case .request(.conditionalSet): throw UsageError("in a transaction, put conditions first: if absent K; set K V")
                 default:
                     throw UsageError(
-                        "'\(words[0])' cannot be part of a transaction", hint: "expected one of: get, set, strln, del, append, increment, keys")
+                        "'\(words[0])' cannot be part of a transaction",
+                        hint: "expected one of: get, set, strln, del, append, increment, keys")
                 }
             } catch {
                 let position = lines.map { "line \($0[place])" } ?? "operation \(place + 1)"

@@ -240,7 +240,8 @@ extension Client {
             }
             do throws(ClientError) {
                 // Only the holder's own key can change who leads.
-                let watched = KeyListing(keys: holder.map { .key($0.key) } ?? queue.keys, entries: [], revision: queue.revision, cluster: queue.cluster)
+                let watched = KeyListing(
+                    keys: holder.map { .key($0.key) } ?? queue.keys, entries: [], revision: queue.revision, cluster: queue.cluster)
                 var changes = changes(after: watched).makeAsyncIterator()
                 _ = try await changes.next()
             } catch {

@@ -185,7 +185,8 @@ public struct OperationFailure: Error, Hashable, Sendable {
             let problem = "key \(key.brief) does not hold a decimal integer of 64 bits"
             return Failure(.failedPrecondition, place + problem + nothing, reason: .notCounter)
         case .counterOutOfBounds(let key):
-            return Failure(.failedPrecondition, "\(place)counter \(key.brief) would be out of bounds\(nothing)", reason: .counterOutOfBounds)
+            return Failure(
+                .failedPrecondition, "\(place)counter \(key.brief) would be out of bounds\(nothing)", reason: .counterOutOfBounds)
         case .leaseUnknown(let id):
             return Failure(.notFound, "\(place)lease \(id) not found or expired: grant a new one\(nothing)")
         case .leaseExists(let id):
