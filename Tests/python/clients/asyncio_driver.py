@@ -6,7 +6,7 @@ import os
 import sys
 
 import swiftwater.aio
-from python_driver import claim_or_leave, entries_of, freeze, lock_options, say, say_error, say_view
+from python_driver import claim_or_leave, entries_of, freeze, increment_options, lock_options, say, say_error, say_view
 
 
 async def transfer(tx, command):
@@ -34,12 +34,16 @@ class Driver:
     async def perform(self, command):
         db, key = self.db, command.get("key")
         match command["op"]:
-            case "get" | "exists" | "increment" as op:
+            case "get" | "exists" as op:
                 return await getattr(db, op)(key)
             case "set" | "append" as op:
                 await getattr(db, op)(key, command["value"])
             case "set_if_absent":
                 return await db.set_if_absent(key, command["value"])
+            case "increment" if command.get("in_transaction"):
+                return (await db.transact(swiftwater.txn.increment(**increment_options(command)))).results[0]
+            case "increment":
+                return await db.increment(**increment_options(command))
             case "delete_prefix":
                 await db.delete_range(command["prefix"])
             case "delete_all":
@@ -48,9 +52,12 @@ class Driver:
                 async for change in db.watch(command["prefix"], from_revision=command["from"]):
                     say(command, event="change", key=change.key, value=change.value, revision=change.revision)
             case "view":
-                async with db.view(command["prefix"], on_change=lambda view: asyncio.sleep(say_view(command, view, self.objects))):
+                async with db.view(command["prefix"], on_change=lambda view: self.report(command, view)):
                     await asyncio.Event().wait()
             case "read_view":
+                return entries_of(self.objects[command["target"]])
+            case "sync_view":
+                await self.objects[command["target"]].sync()
                 return entries_of(self.objects[command["target"]])
             case "misplace":
                 await db.set(key, "misplaced", when=[swiftwater.txn.absent(key)])
@@ -74,6 +81,11 @@ class Driver:
                 self.tasks[command["target"]].cancel()
             case "close":
                 await db.close()
+
+    async def report(self, command, view):
+        if command.get("syncs"):
+            await view.sync()
+        await asyncio.sleep(say_view(command, view, self.objects))
 
     async def hold(self, command):
         self.released[command["id"]] = released = asyncio.Event()

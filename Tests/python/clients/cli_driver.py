@@ -16,6 +16,7 @@ echo "{\\"event\\": \\"held\\", \\"token\\": $SWIFTWATER_LOCK_TOKEN, \\"key\\": 
 read -r _
 exit 0
 """
+UNITS = {"by": "", "ttl": "s"}
 output = threading.Lock()
 
 
@@ -37,6 +38,10 @@ def arguments(command):
             return ["get", command["key"]]
         case "set" | "append" as op:
             return [op, command["key"], "--file", "-"]
+        case "increment":
+            options = [word for name in ("by", "ttl") if name in command for word in (f"--{name}", f"{command[name]}{UNITS[name]}")]
+            words = ["increment", *options, command["key"]]
+            return ["transaction", " ".join(words)] if command.get("in_transaction") else words
         case "misplace":
             return ["set", command["key"], "v", "--tll", "10s"]
         case "watch":
@@ -89,6 +94,8 @@ class Run:
         match self.command["op"]:
             case "get":
                 self.result = line["value"]
+            case "increment":
+                self.result = (line["results"][0] if self.command.get("in_transaction") else line)["value"]
             case "watch":
                 say(self.command, event="change", key=line["key"], value=line["value"], revision=line["revision"])
             case "observe":

@@ -13,7 +13,7 @@ its command. A command may print lines with an `event`, and ends with one that h
     append         key, value                                                   null
     exists         key                                                          a boolean
     set_if_absent  key, value                                                   a boolean
-    increment      key                                                          the new number
+    increment      key, by?, ttl?                                               the sum
     delete_prefix  prefix                                                       null
     delete_all                                                                  null
     watch          prefix, from              change: key, value, revision
@@ -22,6 +22,7 @@ its command. A command may print lines with an `event`, and ends with one that h
     register       key, value, ttl           registered
     lock           name, ttl, wait?, value?  held: token, key; lost             null, after `release`
     read_view      target (a view's id)                                         its entries
+    sync_view      target                                                       its entries, after `sync`
     misplace       key                                                          an error: a `set` with an unknown option
     transfer       source, target, amount                                       null, once `atomically` has moved the amount
     claim          prefix, key, most                                            whether it set the key, below `most` keys
@@ -35,6 +36,8 @@ with the same `object` field reuse one lock object, if the library has such obje
 With `break`, it deletes its own key and leaves at once. With `freeze`, it sends itself SIGSTOP, and then prints `resumed` with the
 library's flag `lost` without yielding. With `slow`, a view's callback waits for a minute from its second call on. `release_on_next_loop`
 takes the lock `name` on one event loop, and releases it on the next.
+With `syncs`, a view's callback calls `sync` before it prints the entries. With `in_transaction`, `increment` is a transaction's only
+operation.
 `cancel` is the language's own way to give up: Ctrl-C, a cancelled task, or an abort signal. A command that `cancel` or `close` ends may
 give a result or any error.
 

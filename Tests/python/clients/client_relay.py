@@ -22,6 +22,7 @@ class Relay:
         self.deafening, self.times = b"", 0
         # One connection is reset after this many bytes of responses.
         self.cut_after = math.inf
+        self.clients = []
         host, port = self.endpoint.split(":")
         listener = members[0].rig.enter_context(socket.create_server((host, int(port))))
         threading.Thread(target=self.accept, args=(listener, members), daemon=True).start()
@@ -29,6 +30,11 @@ class Relay:
     def lose_responses_to(self, text, times=math.inf):
         self.deafening, self.times = text.encode(), times
         return self
+
+    def break_connections(self):
+        for client in list(self.clients):
+            with contextlib.suppress(OSError):
+                client.shutdown(socket.SHUT_RDWR)
 
     def accept(self, listener, members):
         for member in itertools.cycle(members):
@@ -41,6 +47,7 @@ class Relay:
             except OSError:
                 client.close()
                 continue
+            self.clients.append(client)
             is_deaf = threading.Event()
             threading.Thread(target=self.pass_requests, args=(client, server, is_deaf), daemon=True).start()
             threading.Thread(target=self.pass_responses, args=(server, client, is_deaf), daemon=True).start()

@@ -40,6 +40,10 @@ def lock_options(command):
     return {name: command[name] for name in ("ttl", "wait", "value") if name in command}
 
 
+def increment_options(command):
+    return {name: command[name] for name in ("key", "by", "ttl") if name in command}
+
+
 def freeze(command, lock):
     signal.raise_signal(signal.SIGSTOP)
     say(command, event="resumed", lost=lock.lost.is_set())
@@ -70,12 +74,16 @@ class Driver:
     def perform(self, command):
         db, key = self.db, command.get("key")
         match command["op"]:
-            case "get" | "exists" | "increment" as op:
+            case "get" | "exists" as op:
                 return getattr(db, op)(key)
             case "set" | "append" as op:
                 getattr(db, op)(key, command["value"])
             case "set_if_absent":
                 return db.set_if_absent(key, command["value"])
+            case "increment" if command.get("in_transaction"):
+                return db.transact(swiftwater.txn.increment(**increment_options(command))).results[0]
+            case "increment":
+                return db.increment(**increment_options(command))
             case "delete_prefix":
                 db.delete_range(command["prefix"])
             case "delete_all":
@@ -84,9 +92,12 @@ class Driver:
                 for change in db.watch(command["prefix"], from_revision=command["from"]):
                     say(command, event="change", key=change.key, value=change.value, revision=change.revision)
             case "view":
-                db.view(command["prefix"], on_change=lambda view: time.sleep(say_view(command, view, self.objects)))
+                db.view(command["prefix"], on_change=lambda view: self.report(command, view))
                 threading.Event().wait()
             case "read_view":
+                return entries_of(self.objects[command["target"]])
+            case "sync_view":
+                self.objects[command["target"]].sync()
                 return entries_of(self.objects[command["target"]])
             case "misplace":
                 db.set(key, "misplaced", when=[swiftwater.txn.absent(key)])
@@ -108,6 +119,11 @@ class Driver:
                 signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
             case "close":
                 db.close()
+
+    def report(self, command, view):
+        if command.get("syncs"):
+            view.sync()
+        time.sleep(say_view(command, view, self.objects))
 
     def hold(self, command):
         self.released[command["id"]] = released = threading.Event()

@@ -267,20 +267,21 @@ def test_a_wait_that_times_out_leaves_nothing(me, cluster, db):
 
 @scenario(rule=5)
 def test_a_cancelled_wait_leaves_nothing_even_if_its_write_is_unanswered(me, cluster, db):
-    relay = Relay(cluster[0])
+    relay, name = Relay(cluster[0]), f"door-of-{me.name}"
     client = me.connect(relay)
-    with db.lock(me.name):
+    with db.lock(name):
         for times in 0, 1:
-            relay.lose_responses_to(f"{me.name}/", times)
-            waiter = client.start("lock", name=me.name, ttl=600)
-            wait_for_queue(db, me.name, 2)
-            lease = max(db.range(f"{me.name}/"), key=lambda entry: entry.created).lease
+            relay.lose_responses_to(name, times)
+            waiter = client.start("lock", name=name, ttl=600)
+            wait_for_queue(db, name, 2)
+            assert relay.times == 0
+            lease = max(db.range(f"{name}/"), key=lambda entry: entry.created).lease
             waiter.cancel()
-            wait_for_queue(db, me.name, 1)
+            wait_for_queue(db, name, 1)
             with pytest.raises(sw.LeaseLost):
                 db.set("orphan", "", lease=lease)
-    client.hold(me.name, ttl=600).cancel()
-    wait_for_queue(db, me.name, 0)
+    client.hold(name, ttl=600).cancel()
+    wait_for_queue(db, name, 0)
 
 
 @scenario(rule=6)
@@ -428,12 +429,7 @@ def test_small_calls(me, cluster, db):
     client = me.connect()
     assert [client.call(op, key=me.name, value="40") for op in ("exists", "set_if_absent", "exists")] == [False, True, True]
     assert not client.call("set_if_absent", key=me.name, value="0")
-    assert client.call("increment", key=me.name) == 41
-    counted = [command.result() for command in [client.start("increment", key="shared") for _ in range(50)]]
-    me.together(lambda: None)
-    assert len(set(counted)) == 50 and db.get("shared") == b"%d" % (50 * len(me.all_names))
-    db.set(me.name, "forty")
-    assert me.name in client.start("increment", key=me.name).fails("Refused")
+    assert db.get(me.name) == b"40"
 
 
 @scenario(rule=None, cli=NO_RECIPES["cli"])

@@ -1,4 +1,4 @@
-"""Rules 12 and later of docs/use/clients.md, for every client. test_rules_LANGUAGE.py runs them for the other languages."""
+"""More rules of docs/use/clients.md, and `sync`, for every client. test_rules_LANGUAGE.py runs them for the other languages."""
 
 import shutil
 import signal
@@ -11,13 +11,16 @@ from client_relay import Relay
 from expect import eventually
 from members import Daemon
 from rig import free_address
-from test_client_rules import FOREVER, wait_for_queue
+from test_client_rules import FOREVER, sw, wait_for_queue, wipe
 from tls import SecureCluster, livez
 
-pytestmark = [pytest.mark.suite(seconds=50), pytest.mark.cluster(members=1)]
+pytestmark = [pytest.mark.suite(seconds=65), pytest.mark.cluster(members=1)]
 clients = test_client_rules.clients
 db = test_client_rules.db
 COMPILED = "the compiler refuses it"
+NO_VIEWS = {"cli": "it has no views", "swift": "`follow` is a sequence of listings"}
+# A member reports a watch's progress every ten seconds. With this timeout, a `sync` that waits for the report fails.
+BEFORE_THE_REPORT = 7
 
 
 @scenario(rule=12)
@@ -67,6 +70,15 @@ def test_a_release_on_another_event_loop_works_or_raises(me, cluster, db):
         assert "event loop" in str(error)
     else:
         assert db.count(f"{me.name}/") == 0
+
+
+@scenario(rule=14)
+def test_a_block_whose_release_no_member_confirms_ends_with_the_loss(me, cluster, db):
+    client = me.connect(timeout=3)
+    holder = client.hold(me.name, ttl=600)
+    me.together(cluster.kill)
+    client.call("release", target=holder.id)
+    holder.fails("LockLost")
 
 
 @scenario(rule=15)
@@ -138,6 +150,60 @@ def test_a_watch_without_other_calls_leaves_a_silent_follower(me, cluster, db):
     watch.until(value="after")
 
 
+@pytest.mark.cluster()
+@scenario(rule=2)
+def test_a_waiter_keeps_its_place_when_its_connection_breaks_or_its_member_freezes(me, cluster):
+    me.together(lambda: cluster.cli("transfer-leadership", "n3"))
+    db = cluster.enter_context(sw.Client(cluster[2].endpoint))
+    relay, waiters = Relay(cluster[1]), []
+    with db.lock(me.name):
+        for through in [relay], cluster.members[:2], [cluster[2]]:
+            # No renewal is due, so only the wait itself can notice the fault.
+            waiters.append(me.connect(*through).start("lock", name=me.name, ttl=600))
+            wait_for_queue(db, me.name, 1 + len(waiters))
+        tokens = sorted(entry.created for entry in db.range(f"{me.name}/"))[1:]
+        relay.break_connections()
+        me.together(cluster[0].pause)
+    for waiter, token in zip(waiters, tokens, strict=True):
+        assert all(later.is_silent for later in waiters[waiters.index(waiter) + 1:])
+        # A stream that is merely silent would be left after 30 seconds.
+        assert waiter.next(seconds=25)["token"] == token
+        waiter.release()
+
+
+@scenario(rule=5)
+def test_a_waiter_whose_key_is_deleted_queues_again_with_a_new_lease(me, cluster, db):
+    with db.lock(me.name):
+        waiter = me.connect().start("lock", name=me.name, ttl=600)
+        wait_for_queue(db, me.name, 2)
+        old = max(db.range(f"{me.name}/"), key=lambda entry: entry.created)
+        db.delete(old.key)
+    held = waiter.until(event="held")
+    assert db.entry(held["key"]).created == held["token"] > old.created
+    with pytest.raises(sw.LeaseLost):
+        db.set("orphan", "", lease=old.lease)
+
+
+@scenario(rule=7)
+def test_a_waiter_names_the_key_of_a_nested_lock(me, cluster, db):
+    client = me.connect()
+    with db.lock(f"{me.name}/b") as nested:
+        key = nested.key.decode()
+        waiter = client.start("lock", name=me.name, ttl=10)
+        eventually(lambda: key in client.process.log(), "a warning names the key")
+        if me.name != "swift":
+            assert key in client.start("lock", name=me.name, ttl=10, wait=0).fails("LockTimeout")
+        assert waiter.is_silent
+    waiter.until(event="held")
+
+
+@scenario(rule=5, swift="a lock has no timeout")
+def test_a_wait_of_zero_takes_a_free_lock_over_a_slow_link(me, cluster, db):
+    relay = Relay(cluster[0])
+    relay.delay = 0.05
+    me.connect(relay).hold(me.name, wait=0).release()
+
+
 @scenario(rule=19, cli="it has no views", swift="`follow` has no callback")
 def test_a_slow_callback_does_not_freeze_its_view(me, cluster, db):
     key = f"{me.name}/flag"
@@ -159,3 +225,69 @@ def test_the_id_of_a_lease_survives_a_double(me, cluster, db):
         holder = client.hold(me.name)
         assert 0 < db.entry(holder.key).lease < 2**53
         holder.release()
+
+
+def start_view(me, *through, timeout=BEFORE_THE_REPORT):
+    """Returns a function that calls `sync` on a view of NAME/, and returns the entries."""
+    client = me.connect(*through, timeout=timeout)
+    view = client.start("view", prefix=f"{me.name}/")
+    view.until(event="view")
+    return lambda: client.call("sync_view", target=view.id)
+
+
+@scenario(rule=None, **NO_VIEWS)
+def test_after_sync_a_view_shows_every_earlier_write(me, cluster, db):
+    relay, key = Relay(cluster[0]), f"{me.name}/k"
+    sync = start_view(me, relay)
+    assert sync() == {}
+    relay.delay = 0.02
+    for value in "abc":
+        db.set(key, value)
+        assert sync() == {key: value}
+        db.set(f"outside-{me.name}", value)
+        assert sync() == {key: value}
+    db.delete(key)
+    assert sync() == {}
+    relay.delay = 0
+    # The response to `sync` overtakes a revision that spans several messages.
+    large = {f"{key}{number}": "x" * (1 << 20) for number in range(3)}
+    db.transact(*(sw.txn.set(name, value) for name, value in large.items()))
+    assert sync().keys() == large.keys()
+
+
+@scenario(rule=None, **NO_VIEWS)
+def test_sync_works_inside_the_callback(me, cluster, db):
+    relay, key = Relay(cluster[0]), f"{me.name}/k"
+    client = me.connect(relay, timeout=BEFORE_THE_REPORT)
+    view = client.start("view", prefix=f"{me.name}/", syncs=True)
+    assert view.next()["entries"] == {}
+    relay.delay = 0.02
+    for number in range(20):
+        db.set(key, str(number))
+        time.sleep(0.01)
+    view.until(entries={key: "19"})
+    assert not client.process.log(), "a callback failed"
+
+
+@scenario(rule=None, **NO_VIEWS)
+def test_sync_works_after_a_compaction(me, cluster, db):
+    key = f"{me.name}/k"
+    sync = start_view(me)
+    for value in "ab":
+        db.set(key, value)
+        me.together(lambda: cluster.cli("compact", [db.set("outside", "") for _ in range(3)][-1]))
+        assert sync() == {key: value}
+    me.together(lambda: cluster.cli("compact", [db.set("outside", "") for _ in range(3)][-1]))
+    assert sync() == {key: "b"}
+
+
+@scenario(rule=None, **NO_VIEWS)
+def test_sync_shows_the_store_that_has_replaced_the_old_one(me, cluster, db):
+    relay = Relay(cluster[0])
+    sync = start_view(me, relay, timeout=50)
+    for number in range(20):
+        db.set(f"{me.name}/old", str(number))
+    assert sync() == {f"{me.name}/old": "19"}
+    relay.delay = 0.05
+    me.together(lambda: wipe(cluster))
+    assert sync() == {}

@@ -1,4 +1,6 @@
-"""`atomically`, in every library. test_rules_LANGUAGE.py runs these for the other languages."""
+"""`atomically` and `increment`, in every client that has them. test_rules_LANGUAGE.py runs these for the other languages."""
+
+import functools
 
 import pytest
 import test_client_rules
@@ -6,7 +8,7 @@ from client_drivers import scenario
 from client_relay import Relay
 from expect import eventually
 
-pytestmark = [pytest.mark.suite(seconds=30), pytest.mark.cluster(members=1)]
+pytestmark = [pytest.mark.suite(seconds=40), pytest.mark.cluster(members=1)]
 clients = test_client_rules.clients
 db = test_client_rules.db
 NO_FUNCTIONS = {"cli": "a script compares revisions itself"}
@@ -51,3 +53,62 @@ def test_a_commit_of_unknown_outcome_does_not_run_the_function_again(me, cluster
     eventually(lambda: db.entry(key), "the commit is applied")
     claim.fails("OutcomeUnknown")
     assert db.entry(key).version == 1
+
+
+@pytest.mark.cluster(failover=True)
+@scenario(rule=1)
+def test_a_counter_is_exact_through_the_loss_of_the_leader(me, cluster, db):
+    me.together(lambda: cluster.cli("transfer-leadership", "n1"))
+    client = me.connect()
+    sums = [client.call("increment", key="hits")]
+    me.together(lambda: None)
+    calls = [client.start("increment", key="hits") for _ in range(CALLERS)]
+    me.together(cluster[0].kill)
+    # Each call of the command line is a process.
+    for _ in range(CALLERS if me.name == "cli" else 10 * CALLERS):
+        sums.append(calls.pop(0).result())
+        calls.append(client.start("increment", key="hits"))
+    sums += [call.result() for call in calls]
+    db.append(f"sums/{me.name}", " ".join(map(str, sums)))
+    me.together(lambda: None)
+    all_sums = sorted(int(word) for entry in db.range("sums/") for word in entry.value.split())
+    assert all_sums == [*range(1, int(db.get("hits")) + 1)]
+
+
+@scenario(rule=1)
+def test_an_increment_whose_response_is_lost_applies_once_and_returns_its_sum(me, cluster, db):
+    key = f"hits-of-{me.name}"
+    relay = Relay(cluster[0]).lose_responses_to(key, times=1)
+    assert me.connect(relay).call("increment", key=key, by=5) == 5
+    assert relay.times == 0 and db.get(key) == b"5"
+
+
+@pytest.mark.parametrize("in_transaction", [False, True], ids=["alone", "in a transaction"])
+@scenario(rule=None)
+def test_a_counter_gets_its_expiry_only_when_it_is_created(me, cluster, db, in_transaction):
+    increment = functools.partial(me.connect().call, "increment", in_transaction=in_transaction)
+    brief, lasting, permanent = (f"{me.name}/{name}" for name in ("brief", "lasting", "permanent"))
+    assert increment(key=lasting, by=5, ttl=600) == 5
+    lease = db.entry(lasting).lease
+    db.set(permanent, "40")
+    assert [increment(key=lasting, by=-7, ttl=1), increment(key=lasting, by=0), increment(key=permanent, ttl=1)] == [-2, -2, 41]
+    assert increment(key=brief, ttl=1) == 1
+    eventually(lambda: not db.exists(brief), "the counter expires")
+    assert lease and [(entry.value, entry.lease) for entry in db.range(f"{me.name}/")] == [(b"-2", lease), (b"41", 0)]
+
+
+@scenario(rule=9)
+def test_a_value_that_is_no_counter_or_an_overflow_is_refused_and_changes_nothing(me, cluster, db):
+    client = me.connect(timeout=test_client_rules.FOREVER)
+    key = f"hits-of-{me.name}"
+    # A JavaScript number is exact up to 53 bits.
+    least, most = (1 - 2**53, 2**53 - 1) if me.name == "typescript" else (-2**63, 2**63 - 1)
+    for value, by in ("forty", 1), ("", 1), ("1.5", 1), ("1\n", 1), (["1"], 1), (str(2**64), -1), (str(most), 1), (str(least), -1):
+        db.set(key, value)
+        before = db.entry(key)
+        assert key in client.start("increment", key=key, by=by).fails("Refused")
+        client.start("increment", key=key, by=by, in_transaction=True).fails("Refused")
+        assert db.entry(key) == before
+    for limit, by in (most, 1), (least, -1):
+        db.set(key, str(limit - by))
+        assert client.call("increment", key=key, by=by) == limit
