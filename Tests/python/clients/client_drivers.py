@@ -136,9 +136,10 @@ class Driver:
 
     serial = itertools.count(1)
 
-    def __init__(self, rig, name, endpoints, prefix=(), timeout=PATIENCE - 10, **settings):
+    def __init__(self, rig, name, endpoints, prefix=(), timeout=PATIENCE - 10, release=None, **settings):
+        """`release` has the variables that select another version's package and command line."""
         argument = json.dumps(dict(settings, endpoints=list(endpoints), timeout=timeout))
-        environment = {"PYTHONPATH": python_package.SOURCE, "SWIFTWATER_PROGRAM": rig.binaries / "swiftwater"}
+        environment = release or {"PYTHONPATH": python_package.SOURCE, "SWIFTWATER_PROGRAM": rig.binaries / "swiftwater"}
         self.process = Process(rig, f"{name}-{next(self.serial)}", *prefix, *COMMANDS[name], argument, env=environment)
         self.process.start(stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.commands, self.numbers = {}, itertools.count(1)

@@ -171,7 +171,7 @@ def test_a_waiter_keeps_its_place_when_its_connection_breaks_or_its_member_freez
         waiter.release()
 
 
-@scenario(rule=5)
+@scenario(rule=5, cli="it exits with 2, so an operator can remove a waiter")
 def test_a_waiter_whose_key_is_deleted_queues_again_with_a_new_lease(me, cluster, db):
     with db.lock(me.name):
         waiter = me.connect().start("lock", name=me.name, ttl=600)

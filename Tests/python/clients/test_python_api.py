@@ -117,6 +117,46 @@ def test_a_counter_keeps_its_lease(db):
     assert db.entry("hits").lease and not db.entry("new").lease
 
 
+def test_a_counter_takes_only_an_integer_of_64_bits_and_counts_in_a_transaction(db):
+    for error, options in (TypeError, {"by": 1.5}), (ValueError, {"by": 2**63}), (ValueError, {"by": -2**63 - 1}), (ValueError, {"ttl": 0}):
+        with pytest.raises(error):
+            db.increment("hits", **options)
+    assert db.transact(txn.increment("hits", -2**63), txn.increment("hits"), txn.get("hits")).results == [
+        -2**63, 1 - 2**63, b"%d" % (1 - 2**63)]
+    with pytest.raises(sw.Refused) as raised:
+        db.increment("hits", -2)
+    assert raised.value.reason == "counterOutOfBounds"
+
+
+def test_sync_lists_nothing_and_raises_on_a_closed_view(db):
+    with db.view("v/") as view:
+        values = view._mirror.values
+        for number in range(200):
+            db.set("v/a", str(number))
+            db.set("outside", "")
+            view.sync()
+            assert view["v/a"] == b"%d" % number
+        assert view._mirror.values is values
+    with pytest.raises(sw.Error, match="closed"):
+        view.sync()
+
+
+def test_a_free_lock_takes_two_calls_and_keeps_its_connection(db, monkeypatch):
+    def record(connection, name):
+        if threading.current_thread() is threading.main_thread():
+            calls.append(name)
+        connections.add(connection)
+        return method(connection, name)
+
+    calls, connections, method = [], set(), sw._connection.Connection.method
+    monkeypatch.setattr(sw._connection.Connection, "method", record)
+    for _ in range(50):
+        calls.clear()
+        with db.lock("door"):
+            assert calls == ["Lease/Grant", "Lease/Lock"]
+    assert len(connections) == 1
+
+
 def test_a_view_is_a_mapping_that_outlives_a_failing_callback(db):
     first = db.set("v/a", "1")
     with db.view("v/", on_change=lambda _: 1 / 0) as view:

@@ -59,8 +59,9 @@ async def was_cancelled_at(step, coroutine, is_late):
 @pytest.mark.parametrize("is_late", [False, True])
 def test_a_cancellation_at_any_await_leaves_no_key_and_no_lease(shared, is_late):
     async def work(db):
-        async with db.register("worker", "", ttl=600), db.lock("door", ttl=600), db.view("door/"):
+        async with db.register("worker", "", ttl=600), db.lock("door", ttl=600), db.view("door/") as view:
             await db.increment("count")
+            await view.sync()
 
     async def body(db):
         async def is_clean():
@@ -118,11 +119,11 @@ def test_one_process_holds_a_thousand_watches_and_a_hundred_locks_without_thread
 def test_a_blocked_event_loop_is_not_taken_for_a_silent_member(shared):
     async def body(db):
         watch = await db.watch("quiet")
-        stream, change = watch._stream, asyncio.ensure_future(anext(watch))
+        stream, change = watch._feed.stream, asyncio.ensure_future(anext(watch))
         await asyncio.sleep(0.2)
         time.sleep(3.5)
         await asyncio.sleep(0.3)
-        assert await db.set("quiet", "") == (await change).revision and watch._stream is stream
+        assert await db.set("quiet", "") == (await change).revision and watch._feed.stream is stream
 
     run(shared, body)
 
@@ -180,6 +181,40 @@ def test_a_release_that_no_member_confirms_raises(cluster):
 
     cluster.cli("set", "ready", "")
     asyncio.run(body())
+
+
+def test_a_waiter_outlasts_an_outage_longer_than_the_timeout_until_its_wait_ends(cluster):
+    async def body(observer):
+        async def tokens():
+            return sorted(entry.created for entry in await observer.range("door/"))
+
+        async def has_length(length):
+            return len(await tokens()) == length
+
+        async def has_queued_again():
+            return (await tokens())[-1] > before[-1]
+
+        async with sw.aio.Client(cluster.endpoints, timeout=2) as db:
+            holder, waiters = await observer.lock("door", ttl=600), []
+            for options in {"ttl": 600}, {"ttl": 3}, {"ttl": 3, "wait": 7}:
+                waiters.append(asyncio.ensure_future(db.lock("door", **options)))
+                await until(lambda: has_length(1 + len(waiters)))
+            keeps_lease, loses_lease, impatient = waiters
+            before = await tokens()
+            # The first message follows the key.
+            await asyncio.sleep(0.5)
+            cluster.kill()
+            with pytest.raises(sw.LockTimeout):
+                await impatient
+            await asyncio.to_thread(cluster.start)
+            await until(has_queued_again)
+            assert before[2] not in await tokens(), "the lost lease is revoked first"
+            await holder.release()
+            assert (await keeps_lease).token == before[1]
+            await keeps_lease.result().release()
+            assert (await loses_lease).token > before[-1]
+
+    run(cluster, body)
 
 
 def test_abandoned_watches_and_connections_are_closed(cluster):

@@ -84,6 +84,7 @@ class Registration(Wrapper[_registration.Registration], Block):
 class View(_view.MirrorMapping, Block):
     __doc__ = _view.View.__doc__
     close = blocking(_view.View.close)
+    sync = blocking(_view.View.sync)
 
     def __init__(self, core: _view.View) -> None:
         super().__init__(core._mirror, core._runtime)

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import math
-import random
-import re
 from collections.abc import Awaitable, Callable, Iterable
 from time import monotonic
 from typing import TypeVar
@@ -12,7 +10,6 @@ from typing import TypeVar
 from . import txn
 from ._admin import Members, Users
 from ._certificates import File
-from ._errors import Refused, Unavailable
 from ._lease import Lease
 from ._lock import Lock
 from ._registration import Registration
@@ -129,28 +126,12 @@ class Client:
         """Returns whether this call created the key."""
         return bool(await self.transact(txn.set(key, value, ttl=ttl, lease=lease), when=[txn.absent(key)]))
 
-    async def increment(self, key: Data, by: int = 1) -> int:
-        """Atomically adds to a counter, and returns its new value. It is stored as decimal text, starts at 0, and keeps its lease."""
-        if not isinstance(by, int):
-            raise TypeError(f"a counter changes by an int, not by {type(by).__name__}")
-        transport = self._transport
-        deadline = monotonic() + transport.timeout
-        old = await self.get(key)
-        conflicts = 0
-        while monotonic() < deadline:
-            if isinstance(old, list) or old is not None and not re.fullmatch(rb"-?\d+", old):
-                raise Refused(f"the value of {key!r} is not an integer", "FAILED_PRECONDITION")
-            number = int(old or 0) + by
-            store = txn.set(key, str(number))
-            store.set.keep_lease = old is not None
-            began = monotonic()
-            if await self.transact(store, when=[txn.absent(key) if old is None else txn.value(key, "==", old)]):
-                return number
-            conflicts += 1
-            # Random pauses of a growing number of round trips spread the rivals out.
-            await transport.pause(random.uniform(0, min(1, (monotonic() - began) * 2 ** min(conflicts, 10))), deadline)
-            old = await self.get(key)
-        raise Unavailable(f"other writers kept changing {key!r} until the timeout")
+    async def increment(self, key: Data, by: int = 1, *, ttl: float | None = None) -> int:
+        """Atomically adds to a counter, and returns the sum. A counter is decimal text of 64 signed bits, and starts at 0.
+
+        A key that this call creates expires after `ttl` seconds. An existing key keeps its expiry, or its lack of one.
+        """
+        return int((await self._transport.write("KV/Increment", txn.increment(key, by, ttl=ttl).increment)).value)
 
     def watch(self, prefix: Data | None = None, *, key: Data | None = None, start: Data | None = None, end: Data | None = None,
               from_revision: int = 0, with_previous: bool = False, duration: float = math.inf) -> Watch:

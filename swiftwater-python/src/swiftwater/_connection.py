@@ -29,8 +29,13 @@ OPTIONS = [
 # What grpcio raises for a call on a closed channel.
 CLOSED_CHANNEL = (ValueError, grpc.aio.UsageError)
 PROBE_SECONDS = 1
-# A member reports progress on a watch every ten seconds.
+# A member reports progress on a watch, or to a lock's waiter, every ten seconds.
 SILENCE_SECONDS = 30
+
+
+def has_increment(request: kv_pb2.TransactRequest) -> bool:
+    operations = [*request.operations, *request.otherwise]
+    return any(each.HasField("increment") or each.HasField("transact") and has_increment(each.transact) for each in operations)
 
 
 class Connection:
@@ -39,6 +44,7 @@ class Connection:
     def __init__(self, runtime: Runtime, target: str, name: str, credentials: grpc.ChannelCredentials | None) -> None:
         self.runtime = runtime
         self.name = name
+        self.target = target
         self.credentials = credentials
         self.opened_at = monotonic()
         self.heard_at = -math.inf
@@ -49,7 +55,12 @@ class Connection:
         self._probed_at = -math.inf
 
     async def call(self, name: str, request: Any, timeout: float, metadata: Metadata) -> Any:
-        return await self.runtime.call(self.method(name), request, timeout, metadata)
+        try:
+            return await self.runtime.call(self.method(name), request, timeout, metadata)
+        except grpc.RpcError as error:
+            if error.code() == grpc.StatusCode.INVALID_ARGUMENT and name == "KV/Transact" and has_increment(request):
+                await self._check_version(timeout, metadata)
+            raise
 
     def method(self, name: str) -> Any:
         """The callable for a name such as "KV/Get". A bidirectional method is called with one request, for one response."""
@@ -57,7 +68,7 @@ class Connection:
             service, call = name.split("/")
             schema = SCHEMAS[service]
             described = schema.DESCRIPTOR.services_by_name[service].methods_by_name[call]
-            make = self.channel.unary_stream if call in ("Keys", "Range", "Watch") else self.channel.unary_unary
+            make = self.channel.unary_stream if call in ("Keys", "Lock", "Range", "Watch") else self.channel.unary_unary
             self._methods[name] = make(f"/swiftwater.v1.{name}", getattr(schema, described.input_type.name).SerializeToString,
                                        getattr(schema, described.output_type.name).FromString)
         return self._methods[name]
@@ -71,6 +82,14 @@ class Connection:
         if not self._probe and monotonic() >= self._probed_at + PROBE_SECONDS:
             self._probed_at = monotonic()
             self._probe = self.runtime.begin(self.channel.unary_unary("/grpc.health.v1.Health/Check"), b"", SILENCE_SECONDS)
+
+    async def _check_version(self, timeout: float, metadata: Metadata) -> None:
+        """Before 0.6.0, a member refuses an increment in a transaction as invalid. Such a member does not know `Progress` either."""
+        try:
+            await self.call("KV/Progress", kv_pb2.ProgressRequest(), timeout, metadata)
+        except grpc.RpcError as error:
+            if error.code() == grpc.StatusCode.UNIMPLEMENTED:
+                raise
 
 
 class Stream:

@@ -33,6 +33,7 @@ class Lease(Handle):
         self.lost = transport.runtime.event(self._is_overdue)
         self._request = lease_pb2.LeaseGrantRequest(ttl_ms=milliseconds(ttl))
         self._on_lost = on_lost
+        self._grant_deadline = math.inf
         # Called without delay when the lease ends in any way.
         self._on_end: Callable[[], None] = lambda: None
         # Runs once, before a release revokes the lease, unless the lease is lost.
@@ -85,7 +86,8 @@ class Lease(Handle):
             raise
 
     async def _grant(self) -> None:
-        self._renewed_at, granted = await self._ask("Lease/Grant", self._request, monotonic() + self._transport.timeout)
+        deadline = min(self._grant_deadline, monotonic() + self._transport.timeout)
+        self._renewed_at, granted = await self._ask("Lease/Grant", self._request, deadline)
         self.id = granted.id
         if self._ended.is_set():
             await self._revoke_quietly(self._transport, self._retry(self.ttl))

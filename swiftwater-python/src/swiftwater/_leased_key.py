@@ -2,38 +2,43 @@
 
 from __future__ import annotations
 
-import math
-from contextlib import suppress
-from time import monotonic
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 
 from . import txn
-from ._errors import Compacted, Error, LeaseLost, LockTimeout, Unavailable
-from ._handle import log
+from ._errors import Compacted, Error, Unavailable
+from ._feed import Feed
 from ._lease import Lease
 from ._retry import Retry
 from ._transport import Transport
 from ._values import Listing, NewValue
-from ._watch import Watch, watch_after
+from ._watch import watch_after
 from .v1 import kv_pb2 as kv
+from .v1.lease_pb2 import LockResponse
 
 
 class LeasedKey:
     def __init__(self, transport: Transport, ttl: float) -> None:
         self.lease = Lease(transport, ttl, None)
-        self.lease._on_end = self._stop_watching
         self.key = b""
         # The revision that stored the key.
         self.revision = 0
-        # Why `delete` could not reach the key.
+        # Why the release could not reach the key.
         self.failure: Error | None = None
         self._transport = transport
-        self._watch: Watch | None = None
 
     async def store(self, key: bytes, value: NewValue) -> None:
         self.key = key
         self.revision = (await self._transport.write("KV/Set", txn.set(key, value, lease=self.lease).set)).revision
 
-    async def delete(self, transport: Transport, retry: Retry) -> None:
+    def hold(self, on_lost: Callable[[], object] | None) -> None:
+        """From now on the key is a lock that is held. Raises if the lease has ended."""
+        with self.lease._mutex:
+            self.lease.check()
+            self.lease._on_lost = on_lost
+            self.lease._before_revoke = self._delete
+
+    async def _delete(self, transport: Transport, retry: Retry) -> None:
         """Reports a loss unless the key was still there. The watch in `guard` may not have seen a recent deletion yet."""
         request = kv.TransactRequest(compare=[txn.created(self.key, "==", self.revision)], operations=[txn.delete(self.key)])
         try:
@@ -43,33 +48,12 @@ class LeasedKey:
             self.failure = error
             self.lease._report_loss(f"could not be confirmed at the release: {error}")
 
-    async def wait_for_turn(self, name: bytes, until: float) -> Listing:
-        """The protocol of `swiftwater lock` and etcd: the oldest key under "NAME/" holds the lock. Returns the queue at that moment."""
-        reported = None
-        while True:
-            self.lease.check()
-            queue = await self._transport.range(kv.RangeRequest(prefix=name + b"/", keys_only=True))
-            if not any(entry.created == self.revision for entry in queue):
-                raise LeaseLost(f"{self.key!r} was deleted")
-            earlier = [entry for entry in queue if entry.created < self.revision]
-            if not earlier:
-                return queue
-            obstacle = next((f"the key {entry.key!r} has no lease, and blocks the lock {name!r} until it is deleted: "
-                             "use a name that is not a prefix of your data" for entry in earlier if not entry.lease), None)
-            if monotonic() >= until:
-                raise LockTimeout(obstacle or f"another client holds the lock {name!r}")
-            if obstacle and not reported:
-                log.warning("%s", obstacle)
-                reported = obstacle
-            # Each waiter watches only its predecessor, so that a release wakes one of them.
-            await self._wait_for_deletion(max(earlier, key=lambda entry: entry.created).key, queue, until)
-
-    async def guard(self, seen: Listing | None = None) -> None:
-        """Returns when the lease has ended. It ends the lease if the key is deleted. `seen` is a listing that has the key."""
+    async def guard(self, seen: Listing | LockResponse | None = None) -> None:
+        """Returns when the lease has ended. It ends the lease if the key is deleted. `seen` is a response that has the key."""
         while not self.lease._ended.is_set():
             try:
                 if seen is not None:
-                    await self._wait_for_deletion(self.key, seen, math.inf)
+                    await self._wait_for_deletion(seen)
                     self.lease.check()
                 seen = await self._transport.range(kv.RangeRequest(key=self.key, keys_only=True))
                 if not seen or seen[0].created > self.revision:
@@ -80,16 +64,18 @@ class LeasedKey:
             except Error as error:
                 self.lease._end(f"was given up, because its key cannot be watched: {error}")
 
-    async def _wait_for_deletion(self, key: bytes, seen: Listing, until: float) -> None:
-        """May return early, so the caller reads the key again."""
-        self._watch = watch_after(self._transport, seen, kv.WatchRequest(key=key, only="DELETES"), until)
+    @contextmanager
+    def stopping(self, feed: Feed) -> Iterator[None]:
+        """Stops the feed when the lease or the block ends."""
+        self.lease._on_end = feed.stop
         try:
             self.lease.check()
-            with suppress(Compacted):
-                await self._watch._take_changes()
+            yield
         finally:
-            self._stop_watching()
+            feed.stop()
 
-    def _stop_watching(self) -> None:
-        if self._watch:
-            self._watch._stop()
+    async def _wait_for_deletion(self, seen: Listing | LockResponse) -> None:
+        """May return early, so the caller reads the key again."""
+        watch = watch_after(self._transport, seen, kv.WatchRequest(key=self.key, only="DELETES"))
+        with self.stopping(watch._feed), suppress(Compacted):
+            await watch._take_changes()

@@ -11,8 +11,10 @@ from ._handle import Handle
 from ._leased_key import LeasedKey
 from ._runtime import Permits
 from ._transport import Transport
-from ._values import Data, milliseconds, to_bytes
+from ._values import Data, encode, milliseconds, to_bytes
+from ._waiter import Waiter
 from .v1 import kv_pb2 as kv
+from .v1 import lease_pb2
 
 
 class Lock(Handle):
@@ -30,7 +32,7 @@ class Lock(Handle):
             raise ValueError("a lock needs a name")
         milliseconds(ttl)
         self._name = to_bytes(name)
-        self._value = value
+        self._value = encode(value)
         self._ttl = ttl
         self._wait = math.inf if wait is None else wait
         self._on_lost = on_lost
@@ -121,30 +123,8 @@ class Lock(Handle):
         return self
 
     async def _acquire(self, until: float) -> None:
-        while True:
-            try:
-                self._newest = await self._queue_up(until)
-                return
-            except LeaseLost as error:
-                # A waiter that loses its place in an outage joins the queue again.
-                if monotonic() >= until:
-                    raise LockTimeout(f"gave up waiting for the lock {self._name!r}: {error}") from None
-
-    async def _queue_up(self, until: float) -> LeasedKey:
-        place = LeasedKey(self._transport, self._ttl)
-        lease = await place.lease._started()
-        try:
-            await place.store(b"%s/%x" % (self._name, lease.id), self._value)
-            queue = await place.wait_for_turn(self._name, until)
-            with lease._mutex:
-                lease.check()
-                lease._on_lost = self._on_lost
-                lease._before_revoke = place.delete
-            self._transport.runtime.spawn("lock", place.guard(queue))
-        except BaseException as error:
-            await lease._release(error)
-            raise
-        return place
+        request = lease_pb2.LockRequest(name=self._name, value=self._value)
+        self._newest = await Waiter(self._transport, request, self._ttl, until).acquire(self._on_lost)
 
     async def _release(self, raised: BaseException | None) -> None:
         self._is_unclaimed = False

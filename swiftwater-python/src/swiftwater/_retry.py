@@ -19,6 +19,7 @@ OVERLOAD = ("tooManyWaiting", "atLimit", "rateLimited", "tooManySignIns")
 RECORDED = ("FAILED_PRECONDITION", "NOT_FOUND", "OUT_OF_RANGE")
 # Only grpcio's message shows that a call never had a connection. An unknown wording errs towards an unknown outcome.
 NEVER_SENT = ("failed to connect to all addresses", "DNS resolution failed", "errors resolving")
+UPGRADE = "the servers must be upgraded to Swiftwater 0.6.0 or later"
 # Parts of grpcio's messages for a handshake that no retry can mend, and their remedies.
 TLS_REMEDIES = {
     "CERTIFICATE_VERIFY_FAILED": "the member's certificate is expired, or not signed by the authority in `ca`",
@@ -26,6 +27,10 @@ TLS_REMEDIES = {
     "Hostname Verification Check failed": "the member's certificate does not name this endpoint: use a name that it lists",
     "WRONG_VERSION_NUMBER": "the member does not use TLS: leave out `ca`, `cert` and https://",
 }
+
+
+def is_overload(error: Any) -> bool:
+    return error.code().name == "RESOURCE_EXHAUSTED" and dict(error.trailing_metadata() or ()).get("swiftwater-reason") in OVERLOAD
 
 
 class SessionExpired(Error):
@@ -45,19 +50,26 @@ class Retry:
         self._failures = 0
         self._timeouts = 0
         self._reasons: dict[str, str] = {}
+        # The endpoints and addresses whose members do not know the call.
+        self._too_old: set[tuple[str, str]] = set()
 
-    def judge(self, error: Any, address: str, members: int) -> tuple[bool, float]:
+    def judge(self, error: Any, endpoint: str, address: str, members: int) -> tuple[bool, float]:
         """Returns whether to move on to the next member, and how long to pause first. Raises the error that ends the call."""
         code = error.code().name
         message = "no answer in time" if code in SILENT else error.details() or code
         trailers = dict(error.trailing_metadata() or ())
         reason = trailers.get("swiftwater-reason", "")
         is_unapplied = "swiftwater-not-applied" in trailers or message.startswith(NEVER_SENT)
-        if code not in SILENT or address not in self._reasons:
-            self._reasons[address] = message
+        if code not in SILENT or endpoint not in self._reasons:
+            self._reasons[endpoint] = message
         self._failures += 1
         pause = random.uniform(0.005, 0.01) * 2 ** min(self._failures // members, 5)
-        if code == "RESOURCE_EXHAUSTED" and (reason in OVERLOAD or self.is_in_doubt):
+        if code == "UNIMPLEMENTED":
+            self._too_old.add((endpoint, address))
+            if len(self._too_old) >= members:
+                raise Refused(self._describe("no endpoint knows this call"), code) from None
+            return True, 0 if self._failures % members else pause
+        if is_overload(error) or code == "RESOURCE_EXHAUSTED" and self.is_in_doubt:
             # Each member enforces a rate by itself, so moving on would evade it.
             return reason != "rateLimited", pause
         if code in BROKEN:
@@ -84,8 +96,11 @@ class Retry:
     def attempt_timeout(self) -> float:
         left = self.deadline - monotonic()
         if left <= 0:
-            raise Unavailable("; ".join(["no member served the call in time", *map(": ".join, self._reasons.items())]))
+            raise Unavailable(self._describe("no member served the call in time"))
         return min(left, self.patience)
 
     def final(self, error: Error) -> Error:
         return OutcomeUnknown(f"the write may or may not have been applied: {error}") if self.is_in_doubt else error
+
+    def _describe(self, problem: str) -> str:
+        return "; ".join([problem, *([UPGRADE] if self._too_old else []), *map(": ".join, self._reasons.items())])

@@ -177,8 +177,8 @@ class Transport:
 
     async def recover(self, error: grpc.RpcError, endpoint: str, connection: Connection | None, retry: Retry) -> None:
         """Prepares the next attempt, or raises."""
-        addresses = sum(len(each.addresses) or 1 for each in self._endpoints)
-        moves_on, pause = retry.judge(error, endpoint, addresses)
+        addresses = sum({each.name: len(each.addresses) or 1 for each in self._endpoints}.values())
+        moves_on, pause = retry.judge(error, endpoint, connection.target if connection else "", addresses)
         # Once TLS has worked, a refused certificate is an outage like any other, such as a botched renewal.
         if not self._has_connected:
             retry.check_certificates(addresses)

@@ -5,10 +5,12 @@ from __future__ import annotations
 import math
 import threading
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
+from time import monotonic
 from typing import Any
 
-from ._errors import Compacted, Error, Unavailable
+from ._errors import Compacted, Error, Refused, Unavailable
 from ._handle import Handle, log
+from ._retry import Retry
 from ._runtime import Runtime
 from ._transport import Transport
 from ._values import Data, Value, to_bytes
@@ -28,6 +30,13 @@ class Mirror:
         self._prefix = prefix
         self._watch: Watch | None = None
         self._is_closed = False
+        # The values have all changes through this revision of this cluster. Unlike `revision`, it also advances without changes.
+        self._through = 0
+        self._cluster_id = 0
+        # Listings are numbered as they begin. The values descend from the one with the number `_listing`.
+        self._listings_begun = 0
+        self._listing = 0
+        self._moved = transport.runtime.signal()
 
     @property
     def is_over(self) -> bool:
@@ -36,13 +45,14 @@ class Mirror:
     @property
     def is_cut_off(self) -> bool:
         watch = self._watch
-        return self.is_over or not watch or watch._is_broken
+        return self.is_over or not watch or watch._feed.is_broken
 
     async def advance(self) -> bool:
         """Waits until the values may have changed, and returns False at the end. Only the first listing can raise `Unavailable`."""
         while not self.is_over:
             try:
-                if await (self._follow(self._watch) if self._watch else self._list()):
+                watch = self._watch
+                if await (self._follow(watch) if watch and not watch._feed.is_stopped else self._list()):
                     return True
             except Error as error:
                 self._watch = None
@@ -53,23 +63,72 @@ class Mirror:
         self.close()
         return False
 
+    async def sync(self) -> None:
+        deadline = monotonic() + self._transport.timeout
+        with self.mutex:
+            self._check_open()
+            # This listing, and any later one, has every earlier write.
+            fresh = self._listings_begun + 1
+            cluster_id = self._cluster_id
+            request = kv.ProgressRequest(prefix=self._prefix, after_revision=self._through)
+        progress = await self._ask_progress(request, deadline)
+        while True:
+            with self.mutex:
+                moved = self._moved
+                self._check_open()
+                if self._listing >= fresh:
+                    return
+                if progress is None or not progress.cluster_id == cluster_id == self._cluster_id:
+                    if self._listings_begun < fresh:
+                        self._stop_watching()
+                elif self._through >= progress.last_change:
+                    self._through = max(self._through, progress.revision)
+                    return
+            if not await moved.wait_until(deadline):
+                raise Unavailable(f"the view of {self._prefix!r} did not catch up in time: call `sync` again, or raise `timeout`")
+
     def close(self) -> None:
         self._is_closed = True
+        self._stop_watching()
+        if not self._transport.runtime.foreign_owner():
+            self._moved.set()
+
+    def _check_open(self) -> None:
+        if self.is_over:
+            raise Error(f"the view of {self._prefix!r} is closed: get a new one from the client")
+
+    def _stop_watching(self) -> None:
         if watch := self._watch:
-            watch._stop()
+            watch._feed.stop()
+
+    async def _ask_progress(self, request: kv.ProgressRequest, deadline: float) -> kv.ProgressResponse | None:
+        """None if the history that the member would search is compacted."""
+        try:
+            response: kv.ProgressResponse = await self._transport.call("KV/Progress", request, Retry(deadline))
+        except Refused as error:
+            if error.code != "OUT_OF_RANGE":
+                raise
+            return None
+        return response
 
     async def _list(self) -> bool:
+        with self.mutex:
+            self._listings_begun += 1
         listing = await self._transport.range(kv.RangeRequest(prefix=self._prefix))
         values = {entry.key: entry.value for entry in sorted(listing, key=lambda entry: entry.created)}
+        watch = watch_after(self._transport, listing, kv.WatchRequest(prefix=self._prefix))
+        watch._quorum_check = kv.RangeRequest(prefix=self._prefix, limit=1, keys_only=True)
         with self.mutex:
             self.values = values
             self.revision = listing.revision
-        self._watch = watch_after(self._transport, listing, kv.WatchRequest(prefix=self._prefix))
-        self._watch._quorum_check = kv.RangeRequest(prefix=self._prefix, limit=1, keys_only=True)
+            self._cluster_id = listing.cluster_id
+            self._listing = self._listings_begun
+            self._watch = watch
+            self._move_to(listing.revision)
         return True
 
     async def _follow(self, watch: Watch) -> bool:
-        changes = await watch._take_changes()
+        changes = await watch._take_changes(stops_at_progress=True)
         with self.mutex:
             for change in changes:
                 if change.value is None:
@@ -77,7 +136,16 @@ class Mirror:
                 else:
                     self.values[change.key] = change.value
                 self.revision = change.revision
+            # A watch that was stopped may have kept changes back.
+            if not watch._complete:
+                self._move_to(max(self._through, watch._request.from_revision - 1))
         return bool(changes)
+
+    def _move_to(self, revision: int) -> None:
+        self._through = revision
+        moved = self._moved
+        self._moved = self._transport.runtime.signal()
+        moved.set()
 
 
 class MirrorMapping(Mapping[bytes, Value]):
@@ -150,6 +218,10 @@ class View(Handle, MirrorMapping):
 
     async def close(self) -> None:
         self._mirror.close()
+
+    async def sync(self) -> None:
+        """Returns once the view shows every write that was acknowledged before this call. Raises `Unavailable` after the timeout."""
+        await self._checked.sync()
 
     async def _start(self) -> None:
         await self._mirror.advance()

@@ -86,6 +86,15 @@ def append_item(key: Data, item: str) -> kv.Operation:
     return kv.Operation(append=kv.AppendRequest(key=to_bytes(key), item=item))
 
 
+def increment(key: Data, by: int = 1, *, ttl: float | None = None) -> kv.Operation:
+    if not isinstance(by, int):
+        raise TypeError(f"a counter changes by an int, not by {type(by).__name__}")
+    if not -2**63 <= by < 2**63:
+        raise ValueError("a counter has 64 signed bits, so `by` must be from -2**63 to 2**63 - 1")
+    ttl_ms = 0 if ttl is None else milliseconds(ttl)
+    return kv.Operation(increment=kv.IncrementRequest(key=to_bytes(key), by=int(by), ttl_ms=ttl_ms))
+
+
 def length(key: Data) -> kv.Operation:
     return kv.Operation(strlen=kv.StrlenRequest(key=to_bytes(key)))
 
@@ -114,6 +123,8 @@ def _result(response: kv.TransactResponse) -> Result:
             return decode_optional(found.value if kind == "get" else found.previous)
         if kind in ("append", "strlen"):
             return found.length
+        if kind == "increment":
+            return found.value
         if kind == "range":
             return [decode_entry(entry.key, entry) for entry in found.entries]
         if kind == "delete_range":
