@@ -13,6 +13,7 @@ import python_package
 from expect import eventually
 from manual_pages import blocks, page
 from rig import PATIENCE, ROOT, free_address
+from tls import SecureCluster
 
 pytestmark = [pytest.mark.suite(seconds=70), pytest.mark.cluster(members=1)]
 sw = python_package.load()
@@ -56,6 +57,26 @@ def test_a_child_leaves_its_parents_objects_alone_and_reads_no_old_view(shared):
                 print(os.wait()[1] == 0 and db.set("k", "", lease=lease) and db.exists("me") and bool(db.transact(when=[lock.fence])))
     """)
     assert ["fork" in error for error in errors] == [True] * 5 and held == "True"
+
+
+def test_no_child_crashes_while_its_parent_has_streams_and_calls_over_tls():
+    with SecureCluster(members=1) as secure:
+        files = dict(zip(["ca", "cert", "key"], map(str, secure.cli_flags[1::2]), strict=True))
+        assert output(secure, f"""
+            import os, swiftwater, threading
+            def write():
+                while True:
+                    db.set("busy", "")
+            def fork():
+                if not os.fork():
+                    os._exit(0 if db.exists(lock.key) else 1)
+                return os.wait()[1]
+            db = swiftwater.Client("{secure[0].endpoint}", **{files})
+            lock, view = db.lock("parent"), db.view("quiet/")
+            threading.Thread(target=write, daemon=True).start()
+            print({{fork() for _ in range(60)}}, lock.lost.is_set(), len(view))
+            os._exit(0)
+        """) == ["{0} False 0"]
 
 
 def test_asyncio_in_a_child_of_asyncio_fails_at_once_with_the_remedy(shared):

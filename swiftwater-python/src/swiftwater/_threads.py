@@ -17,7 +17,7 @@ from typing import Any, cast
 import grpc
 
 from ._errors import Error
-from ._forks import PARENT, forks
+from ._forks import PARENT, forks, uses_gevent
 from ._runtime import Job, Options, T, seconds_until
 
 
@@ -67,11 +67,6 @@ class ThreadEvent(threading.Event):
 
     def wait(self, timeout: float | None = None) -> bool:
         return self.is_set() or super().wait(timeout) or self.is_set()
-
-
-def uses_gevent() -> bool:
-    monkey = sys.modules.get("gevent.monkey")
-    return monkey is not None and monkey.is_module_patched("threading")
 
 
 @functools.cache
@@ -141,11 +136,11 @@ class Threads:
         await self.finish(close_all(), 1)
 
     async def call(self, method: Any, request: Any, timeout: float, metadata: Any) -> Any:
-        forks.calls.append(None)
+        forks.begin_call()
         try:
             return enter_grpc(method, request, timeout, metadata)
         finally:
-            forks.calls.pop()
+            forks.end_call()
 
     def open_stream(self, method: Any, request: Any, metadata: Any) -> Any:
         if (patcher := sys.modules.get("eventlet.patcher")) and patcher.is_monkey_patched("thread"):
