@@ -29,10 +29,21 @@ const cases = {
     assert.deepEqual([await db.delete("k"), await db.delete("k"), await db.entry("k")], ["é!", undefined, undefined]);
     await db.set("k", []);
     assert.deepEqual([await db.appendItem("k", "a"), await db.get("k", { consistency: "local" })], [1, ["a"]]);
-    await db.set("timed", "40", { ttl: 600 });
+  },
+
+  async counters() {
+    assert.equal(await db.increment("timed", 40, { ttl: 600 }), 40);
     const { lease } = await db.entry("timed");
-    assert.deepEqual([await db.increment("timed", -42), (await db.entry("timed")).lease], [-2, lease]);
-    await assert.rejects(db.increment("timed", Number.MIN_SAFE_INTEGER), Refused);
+    assert.equal(typeof lease, "bigint");
+    assert.deepEqual([await db.increment("timed", -42, { ttl: 5 }), (await db.entry("timed")).lease], [-2, lease]);
+    const outOfBounds = { name: "Refused", code: "FAILED_PRECONDITION", reason: "counterOutOfBounds" };
+    await assert.rejects(db.increment("timed", Number.MIN_SAFE_INTEGER), outOfBounds);
+    assert.equal(await db.increment("huge", Number.MAX_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
+    await assert.rejects(db.transact([txn.increment("timed"), txn.increment("huge")]), outOfBounds);
+    assert.deepEqual((await db.transact([txn.increment("timed", 2), txn.get("timed")])).results, [0, "0"]);
+    assert.deepEqual([await db.increment("timed", 0), await db.increment("timed")], [0, 1]);
+    await assert.rejects(db.transact([txn.increment("")]), { code: "INVALID_ARGUMENT" });
+    for (const by of [2 ** 53, 0.5, NaN]) await assert.rejects(db.increment("timed", by), RangeError);
   },
 
   async binary() {
@@ -196,6 +207,8 @@ const cases = {
       () => db.set("m", "new", { lease: lock }),
       () => db.set("m", "new", lock.lost),
       () => db.delete("m", { when }),
+      () => db.increment("m", { ttl: 30 }),
+      () => db.transact([txn.increment("m", 1, 30)]),
       () => db.deleteRange({ start: "m", stop: "m" }),
       () => db.deleteAll("other/"),
       () => db.watch({ key: "m", fromRevision: 1 }),

@@ -2,7 +2,16 @@
 
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, Compacted, LockLost, LockTimeout, OutcomeUnknown, Refused, Unavailable } from "../../swiftwater-typescript/dist/index.js";
+import {
+  Client,
+  Compacted,
+  LockLost,
+  LockTimeout,
+  OutcomeUnknown,
+  Refused,
+  txn,
+  Unavailable,
+} from "../../swiftwater-typescript/dist/index.js";
 
 const ERRORS = [Unavailable, OutcomeUnknown, Refused, Compacted, LockLost, LockTimeout];
 const { endpoints, ...settings } = JSON.parse(process.argv[2]);
@@ -39,6 +48,11 @@ async function follow({ id, prefix, slow }, signal) {
   return untilAborted(signal);
 }
 
+async function increment({ key, by, ttl, in_transaction }, signal) {
+  if (!in_transaction) return db.increment(key, by ?? undefined, { ttl, signal });
+  return (await db.transact([txn.increment(key, by ?? undefined, { ttl })], { signal })).results[0];
+}
+
 const transactions = {
   async transfer(tx, { source, target, amount }) {
     tx.set(source, String(Number(await tx.get(source)) - amount));
@@ -68,7 +82,7 @@ async function perform(command, signal) {
     case "set_if_absent":
       return db.setIfAbsent(key, value, { signal });
     case "increment":
-      return db.increment(key, 1, { signal });
+      return increment(command, signal);
     case "delete_prefix":
       return void (await db.deleteRange(prefix, { signal }));
     case "delete_all":

@@ -5,10 +5,11 @@ import { encodeRead, type Listing, list, type RangeOptions, type ReadOptions } f
 import type { Transport } from "./transport.js";
 import * as txn from "./txn.js";
 import type { Data, Entry, Keys, NewValue, Value, WireValue } from "./values.js";
-import { bytes, decodeValue, encodeBytes, encodeKeys, only } from "./values.js";
+import { decodeValue, encodeBytes, encodeKeys, only } from "./values.js";
 import type { CallOptions } from "./waiting.js";
 
 const READ = ["at", "consistency", "signal"] as const;
+const INCREMENT = "/v1/kv/increment";
 
 export interface Transaction extends CallOptions {
   when?: readonly txn.Condition[];
@@ -24,13 +25,13 @@ export interface TransactionResult {
 }
 
 type Answer = { value?: WireValue; previous?: WireValue; length: number; count: number; revision: number };
-type Answers = { succeeded: boolean; revision: number; results: Partial<Record<string, Answer>>[] };
+type Sum = { value: number };
+type Result = Partial<Record<"get" | "set" | "delete" | "delete_range" | "append" | "strlen", Answer>> & { increment?: Sum };
+type Answers = { succeeded: boolean; revision: number; results: Result[] };
 
 /** The calls on keys. */
 export class Store {
   readonly #transport: Transport;
-  /** By key, the end of this client's latest increment. */
-  readonly #increments = new Map<string, Promise<unknown>>();
 
   constructor(transport: Transport) {
     this.#transport = transport;
@@ -89,30 +90,13 @@ export class Store {
     return (await this.#transport.write<Answer>("/v1/kv/append", txn.appendItem(key, item).append, options)).length;
   }
 
-  /** Atomically adds to a number that is stored as decimal text, and returns the sum. A missing key is 0. The lease is kept. */
-  async increment(key: Data, by = 1, ...rest: Last): Promise<number> {
-    const options = optionsOf("increment", rest, "signal");
-    if (!Number.isSafeInteger(by)) throw new RangeError(`by must be an integer, not ${by}`);
-    const name = bytes(key).toString("latin1");
-    const retry = this.#transport.retry(options);
-    // One client's increments take turns, since all but one of them would fail their condition.
-    const earlier = this.#increments.get(name) ?? Promise.resolve();
-    const sum = retry.wait(earlier).then(async () => {
-      for (;;) {
-        retry.check();
-        const entry = await this.entry(key, options);
-        const text = entry?.value ?? "0";
-        const next = typeof text === "string" && /^-?\d+$/.test(text) ? Number(BigInt(text) + BigInt(by)) : NaN;
-        if (!Number.isSafeInteger(next)) throw new Refused(`${key} is not an integer, or the sum exceeds 53 bits`, "FAILED_PRECONDITION");
-        const when = [txn.revision(key, "==", entry?.revision ?? 0)];
-        if ((await this.transact([txn.set(key, String(next), { lease: entry?.lease })], { ...options, when })).succeeded) return next;
-      }
-    });
-    const end = Promise.allSettled([earlier, sum]).then(() => {
-      if (this.#increments.get(name) === end) this.#increments.delete(name);
-    });
-    this.#increments.set(name, end);
-    return sum;
+  /**
+   * Adds to a number that is stored as decimal text, and returns the sum. A missing key is 0, and expires after `ttl` if that is given.
+   * An existing key keeps its lease.
+   */
+  async increment(key: Data, by = 1, ...rest: Last<Pick<txn.Expiry, "ttl"> & CallOptions>): Promise<number> {
+    const { signal, ttl } = optionsOf("increment", rest, "ttl", "signal");
+    return (await this.#transport.write<Sum>(INCREMENT, txn.increment(key, by, { ttl }).increment, { signal })).value;
   }
 
   async keys(keys: Keys = "", ...rest: Last<RangeOptions>): Promise<string[]> {
@@ -147,9 +131,18 @@ export class Store {
     const options = optionsOf("transact", rest, "when", "otherwise", "signal");
     if (!Array.isArray(operations)) throw new TypeError("transact: the first argument must be an array of operations");
     const request = { operations, compare: options.when, otherwise: options.otherwise };
-    const { succeeded, revision, results } = await this.#transport.write<Answers>("/v1/kv/transact", request, options);
-    const decode = ({ get, set, delete: deleted, delete_range, append, strlen }: Answers["results"][number]) =>
-      set ? revision : ((append ?? strlen)?.length ?? delete_range?.count ?? decodeValue(get?.value ?? deleted?.previous));
+    const send = () => this.#transport.write<Answers>("/v1/kv/transact", request, options);
+    const { succeeded, revision, results } = await send().catch(async (error) => {
+      // A member of 0.5.0 refuses an increment like any malformed operation.
+      const hasIncrement = [...operations, ...(options.otherwise ?? [])].some((operation) => "increment" in Object(operation));
+      if (!(hasIncrement && error instanceof Refused && error.code === "INVALID_ARGUMENT")) throw error;
+      await this.#findMemberWithCounters(options);
+      return send();
+    });
+    const decode = ({ get, set, delete: deleted, delete_range, append, strlen, increment }: Result) =>
+      set
+        ? revision
+        : (increment?.value ?? (append ?? strlen)?.length ?? delete_range?.count ?? decodeValue(get?.value ?? deleted?.previous));
     return { succeeded, revision, results: results.map(decode) };
   }
 
@@ -159,6 +152,13 @@ export class Store {
    */
   async atomically<T>(body: (tx: Tx) => T | Promise<T>, ...rest: Last<AtomicOptions>): Promise<T> {
     return atomically(this.#transport, body, optionsOf("atomically", rest, "fence", "signal"));
+  }
+
+  /** Moves the connection to a member that knows the call, or throws the remedy. Such a member refuses the empty request. */
+  async #findMemberWithCounters(options: CallOptions): Promise<void> {
+    await this.#transport.call(INCREMENT, {}, this.#transport.retry(options)).catch((error) => {
+      if (!(error instanceof Refused) || error.code === "UNIMPLEMENTED") throw error;
+    });
   }
 
   #read<T>(name: string, request: object, options: ReadOptions): Promise<T> {

@@ -14,6 +14,7 @@ export type Operation =
   | { delete: object }
   | { delete_range: object }
   | { append: object }
+  | { increment: object }
   | { strlen: object };
 
 export interface Expiry {
@@ -57,6 +58,15 @@ export { remove as delete };
 export function deleteRange(keys: Keys, ...rest: []): { delete_range: object } {
   refuseExtra("txn.deleteRange", rest);
   return { delete_range: encodeDeletion(keys) };
+}
+
+export function increment(key: Data, by = 1, ...rest: Last<Pick<Expiry, "ttl">>): { increment: object } {
+  const { ttl } = optionsOf("txn.increment", rest, "ttl");
+  if (typeof by !== "number") throw new TypeError("increment: by must be a number; the options come after it");
+  if (!Number.isSafeInteger(by)) throw new RangeError(`by must be an integer of at most 53 bits, not ${by}`);
+  const ttl_ms = ttl === undefined ? undefined : milliseconds(ttl);
+  // The member refuses a sum that a number would round.
+  return { increment: { key: encodeBytes(key), by, ttl_ms, min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER } };
 }
 
 export function set(key: Data, value: NewValue, ...rest: Last<Expiry>): { set: object } {
