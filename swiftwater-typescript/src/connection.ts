@@ -7,12 +7,13 @@ import { fromJSON } from "./values.js";
 import { ignore, onAbort } from "./waiting.js";
 
 export const SIGN_IN = "/v1/auth/sign-in";
+export const LOCK = "/v1/lease/lock";
 
 // Silence is counted in ticks, so that a blocked event loop does not look like a frozen member.
 const TICK = 100;
 const PING_AFTER = 1000;
 const DEAD_AFTER = 3000;
-// A member reports progress on a watch every ten seconds.
+// A member reports progress to a watch or a lock's waiter every ten seconds.
 const WATCH_PATIENCE = 30_000;
 const LARGE_BODY = 16 << 10;
 const STREAM_WINDOW = 1 << 20;
@@ -94,7 +95,7 @@ export class Connection {
     this.#socket.destroy();
   }
 
-  /** Posts a body, and gives the parsed response. Without a body, it opens an event stream, and gives its text as it arrives. */
+  /** Posts a body, and gives the parsed response. A watch, which has no body, and `LOCK` give an event stream's text as it arrives. */
   send<T>(path: string, body: string | undefined, token: string, retry: Retry): Promise<T> {
     return new Promise((resolve, reject) => {
       // Node's default authority lacks the brackets of an IPv6 address.
@@ -124,7 +125,7 @@ export class Connection {
         exchange.deadline = Infinity;
         exchange.isUploading = false;
         stream.setEncoding("utf8");
-        if (!body && status === 200) return resolve(this.#events(exchange, retry.signal) as T);
+        if ((!body || path === LOCK) && status === 200) return resolve(this.#events(exchange, retry.signal) as T);
         let text = "";
         stream.on("data", (chunk) => {
           exchange.silence = 0;

@@ -1,14 +1,17 @@
-// The protocol of `swiftwater lock` and etcd: each waiter has a leased key under "NAME/", and the oldest key holds the lock.
+// Locks and elections. The members keep the queue (Lease.Lock in lease.proto), and the client keeps its lease alive.
 
 import { punctualController } from "./alarms.js";
-import { LeaseLost, LockLost, LockTimeout, OutcomeUnknown } from "./errors.js";
+import { LOCK } from "./connection.js";
+import { LeaseLost, LockLost, LockTimeout, Refused } from "./errors.js";
 import { Lease } from "./lease.js";
-import { list } from "./listing.js";
+import { Retry } from "./retry.js";
 import type { Transport } from "./transport.js";
 import * as txn from "./txn.js";
-import type { Entry, NewValue } from "./values.js";
-import { after, type CallOptions, childOf, onAbort } from "./waiting.js";
-import { untilGone } from "./watch.js";
+import { decodeKey, encodeBytes, encodeValue, type NewValue, type WireBytes } from "./values.js";
+import { after, backoff, type CallOptions, childOf, onAbort, sleep } from "./waiting.js";
+import { messages, untilGone } from "./watch.js";
+
+type LockResponse = { held?: boolean; key: WireBytes; token: number; revision: number; cluster_id: string; obstacle?: string };
 
 export interface LockOptions extends CallOptions {
   /** Seconds after which the wait ends with `LockTimeout`. The default is no limit. */
@@ -21,6 +24,9 @@ export interface LockOptions extends CallOptions {
 
 /** A lock that is held. It keeps the process alive until it is released or lost. */
 export class Lock {
+  readonly key: string;
+  /** A fencing token, greater than that of every earlier holder. */
+  readonly token: number;
   readonly #transport: Transport;
   readonly #lease: Lease;
   readonly #lost = punctualController();
@@ -30,14 +36,14 @@ export class Lock {
     transport: Transport,
     lease: Lease,
     readonly name: string,
-    readonly key: string,
-    /** A fencing token, greater than that of every earlier holder. */
-    readonly token: number,
+    { key, token, revision, cluster_id }: LockResponse,
   ) {
+    this.key = decodeKey(key);
+    this.token = token;
     this.#transport = transport;
     this.#lease = lease;
     onAbort(lease.lost, () => this.#lost.abort(new LockLost(`the lock "${name}" is lost: its ${lease.lost.reason.message}`)));
-    untilGone(transport, key, lease.ended, (entry) => entry.created === token).then(
+    untilGone(transport, this.key, lease.ended, { revision, clusterId: cluster_id, created: token }).then(
       () => lease.lose("no longer has the lock's key"),
       (error) => lease.lose(`was given up, because the lock's key cannot be watched: ${error.message}`),
     );
@@ -78,7 +84,7 @@ export class Waiter {
   readonly #scope: AbortController;
   readonly #until: number;
   #timer: NodeJS.Timeout | undefined;
-  /** Why the lock is not free. Once the waiter has seen the queue, it outlasts any outage. */
+  /** Why the lock is not free. Once a member has told the waiter, it outlasts any outage. */
   #obstacle: string | undefined;
 
   constructor(
@@ -106,8 +112,9 @@ export class Waiter {
         } catch (error) {
           await lease.release();
           this.#scope.signal.throwIfAborted();
-          // A waiter that loses its place in an outage joins the queue again.
-          if (!(error instanceof LeaseLost || error instanceof OutcomeUnknown)) throw error;
+          // A waiter that loses its place, as in a long outage, joins the queue again.
+          const hasLostPlace = error instanceof LeaseLost || (error instanceof Refused && error.code === "NOT_FOUND");
+          if (!hasLostPlace) throw error;
         }
       }
     } finally {
@@ -121,33 +128,32 @@ export class Waiter {
     const scope = childOf(this.#scope.signal, lease.ended);
     const { signal } = scope;
     try {
-      const key = `${name}/${lease.id.toString(16)}`;
-      const request = txn.set(key, this.options.value ?? "", { lease }).set;
-      const { revision: token } = await transport.write<{ revision: number }>("/v1/kv/set", request, { signal }, this.#timeout);
-      for (;;) {
-        const queue = await list(transport, `${name}/`, { keysOnly: true, signal }, this.#timeout);
-        lease.check();
-        signal.throwIfAborted();
-        if (!queue.some((entry) => entry.key === key && entry.created === token)) throw new LeaseLost(`${key} was deleted`);
-        const earlier = queue.filter((entry) => entry.created < token).sort((a, b) => b.created - a.created);
-        const [predecessor] = earlier;
-        if (!predecessor) return new Lock(transport, lease, name, key, token);
-        this.#noteObstacle(earlier);
-        // Each waiter watches only its predecessor, so that a release wakes one of them.
-        await untilGone(transport, predecessor.key, signal, (entry) => entry.created === predecessor.created);
+      const request = { name: encodeBytes(name), lease: String(lease.id), value: encodeValue(this.options.value ?? "") };
+      const began = performance.now();
+      let token: number | undefined;
+      // A repeated call with the same lease keeps the place in the queue.
+      for (let breaks = 0; ; breaks++) {
+        const chunks = await transport.call<AsyncIterable<string>>(LOCK, request, new Retry(began + this.#timeout, signal, "wait"));
+        for await (const response of messages<LockResponse>(chunks)) {
+          lease.check();
+          signal.throwIfAborted();
+          // An event stream cannot end with NOT_FOUND. If the key was deleted, the repeated call has created another.
+          token ??= response.token;
+          if (response.token !== token) throw new LeaseLost(`the key of lease ${lease.id} was deleted`);
+          if (response.held) return new Lock(transport, lease, name, response);
+          this.#noteObstacle(response.obstacle);
+        }
+        await sleep(backoff(breaks), signal);
       }
     } finally {
       scope.abort();
     }
   }
 
-  #noteObstacle(earlier: Entry[]): void {
-    const plain = earlier.find((entry) => !entry.lease);
-    const obstacle = plain
-      ? `the key "${plain.key}" has no lease, and blocks the lock "${this.name}": delete it, or choose another name`
-      : `another client holds the lock "${this.name}"`;
+  #noteObstacle(named: string | undefined): void {
+    const obstacle = named || `another client holds the lock "${this.name}"`;
     if (performance.now() >= this.#until) throw new LockTimeout(obstacle);
-    if (plain && obstacle !== this.#obstacle) this.transport.warn(obstacle);
+    if (named && obstacle !== this.#obstacle) this.transport.warn(obstacle);
     this.#obstacle = obstacle;
     if (this.#until === Infinity) return;
     this.#timer ??= after(this.#until - performance.now(), () => this.#scope.abort(new LockTimeout(this.#obstacle)));

@@ -43,7 +43,7 @@ export class Failure extends Error {
   }
 }
 
-/** The state of one call. A read is harmless to repeat, and a write is repeated in its session. */
+/** The state of one call. A read and a lock's wait are harmless to repeat, and a write is repeated in its session. */
 export class Retry {
   /** Milliseconds for which one attempt may be silent. A member that works answers within five seconds. */
   patience = 10_000;
@@ -56,7 +56,7 @@ export class Retry {
   constructor(
     readonly deadline: number,
     readonly signal?: AbortSignal,
-    readonly kind: "read" | "write" = "read",
+    readonly kind: "read" | "write" | "wait" = "read",
   ) {}
 
   /** Throws if the call is aborted or out of time. */
@@ -80,9 +80,9 @@ export class Retry {
     if (code !== "SILENT" || !isRepeated) this.#failures.set(address, failure);
     // A transaction whose results are too large is applied, too. Any other refusal rules this attempt out.
     const mayBeApplied = !failure.isUnapplied && (BROKEN.includes(code) || code === "RESOURCE_EXHAUSTED");
-    if (mayBeApplied && this.kind !== "read") this.isInDoubt = true;
-    // Each member enforces a rate by itself, so moving on would evade it.
-    if (code === "OVERLOADED") return "stay";
+    if (mayBeApplied && this.kind === "write") this.isInDoubt = true;
+    // Each member enforces a rate by itself, so moving on would evade it. But a member may have no room for a waiter for hours.
+    if (code === "OVERLOADED") return this.kind === "wait" && failure.reason !== "rateLimited" ? "leave" : "stay";
     // Without this, a slow link would never finish an attempt.
     if (code === "SILENT") this.patience *= 2;
     if (BROKEN.includes(code)) return "leave";

@@ -90,7 +90,7 @@ export class Transport {
     return new Retry(performance.now() + this.timeout, signal, kind);
   }
 
-  /** Without a request, it opens an event stream. */
+  /** Without a request, or for `LOCK`, it opens an event stream. */
   async call<T>(path: string, request: object | undefined, retry: Retry): Promise<T> {
     const body = request && toJSON(request);
     let hasNewToken = false;

@@ -2,7 +2,7 @@ import { Compacted, StoreReplaced } from "./errors.js";
 import { type Listing, list } from "./listing.js";
 import { Retry } from "./retry.js";
 import type { Transport } from "./transport.js";
-import { bytes, type Data, decodeKey, decodeValue, type Entry, only, type Value, type WireEntry, type WireValue } from "./values.js";
+import { bytes, type Data, decodeKey, decodeValue, only, type Value, type WireEntry, type WireValue } from "./values.js";
 import { backoff, type CallOptions, childOf, sleep } from "./waiting.js";
 
 // The path contains the key, at three characters a byte, and a member accepts 16 KiB of headers.
@@ -38,10 +38,11 @@ export type Watched = Data | { key: Data };
 
 type WireChange = Omit<WireEntry, "created"> & { created?: number; previous?: WireValue };
 type Message = { revision: number; changes?: WireChange[]; compacted_revision?: number; cluster_id: string };
-type Following = WatchOptions & { signal: AbortSignal; deadline?: number; onBreak?: () => Promise<void> };
+type Position = Pick<Listing, "revision" | "clusterId">;
+type Following = Omit<WatchOptions, "after"> & { after?: Position; signal: AbortSignal; deadline?: number; onBreak?: () => Promise<void> };
 
 /** Parses server-sent events, as members write them. */
-async function* messages(chunks: AsyncIterable<string>): AsyncGenerator<Message> {
+export async function* messages<T>(chunks: AsyncIterable<string>): AsyncGenerator<T> {
   let rest = "";
   for await (const chunk of chunks) {
     const lines = chunk.split("\n");
@@ -72,7 +73,7 @@ export async function* revisions(transport: Transport, keys: Watched, options: F
     const chunks = await transport.call<AsyncIterable<string>>(`${path}&from=${from}`, undefined, new Retry(deadline, signal));
     // A watch can resume only between revisions, so the parts of a large one wait here.
     const pending = new Map<number, Change[]>();
-    for await (const message of messages(chunks)) {
+    for await (const message of messages<Message>(chunks)) {
       clusterId ??= message.cluster_id;
       if (message.cluster_id !== clusterId) {
         throw new StoreReplaced("the store was wiped, restored or rebuilt: read the keys again, and start a new watch");
@@ -138,11 +139,20 @@ export async function watch(transport: Transport, keys: Watched, options: WatchO
   });
 }
 
-/** Waits through outages until a key is deleted, or fails `isSame`. */
-export async function untilGone(transport: Transport, key: Data, signal: AbortSignal, isSame = (_: Entry) => true): Promise<void> {
+/** Waits through outages until a key is deleted. With `known`, it follows the key that `created` made, and starts without a read. */
+export async function untilGone(
+  transport: Transport,
+  key: Data,
+  signal: AbortSignal,
+  known?: Position & { created: number },
+): Promise<void> {
+  let after: Position | undefined = known;
   for (let failures = 0; ; failures++) {
-    const after = await list(transport, only(key), { keysOnly: true, signal }, Infinity);
-    if (!after.some(isSame)) return;
+    if (!after) {
+      const listing = await list(transport, only(key), { keysOnly: true, signal }, Infinity);
+      if (!listing.some((entry) => !known || entry.created === known.created)) return;
+      after = listing;
+    }
     try {
       for await (const batch of revisions(transport, { key }, { after, signal })) {
         if (batch.flat().some((change) => change.value === undefined)) return;
@@ -150,6 +160,7 @@ export async function untilGone(transport: Transport, key: Data, signal: AbortSi
     } catch (error) {
       if (!(error instanceof Compacted)) throw error;
     }
+    after = undefined;
     await sleep(backoff(failures), signal);
   }
 }
