@@ -4,9 +4,10 @@ import { type Lock, type LockOptions, Waiter } from "./lock.js";
 import { type Registration, register } from "./registration.js";
 import { environment, type Settings } from "./settings.js";
 import { Store } from "./store.js";
-import { Transport } from "./transport.js";
+import { CLEANUP_LIMIT, Transport } from "./transport.js";
 import type { Data, NewValue, Value } from "./values.js";
 import { LiveView, observe, type View, type ViewOptions } from "./view.js";
+import { ignore, within } from "./waiting.js";
 import { type Watch, type Watched, type WatchOptions, watch } from "./watch.js";
 
 const LOCK = ["wait", "ttl", "value", "signal"] as const;
@@ -59,7 +60,7 @@ export class Client extends Store {
     return new Waiter(this.#transport, name, options).acquire();
   }
 
-  /** Runs `block` with the lock, and then releases it. Throws `LockLost` if the lock was lost meanwhile. */
+  /** Runs `block` with the lock, and then releases it. Throws `LockLost` if the lock was lost, or no member confirms the release. */
   async withLock<T>(name: string, block: (lock: Lock) => T | Promise<T>, ...rest: Last<LockOptions>): Promise<T> {
     if (typeof block !== "function") throw new TypeError("withLock: the second argument must be a function; the options come last");
     const options = optionsOf("withLock", rest, ...LOCK);
@@ -70,10 +71,12 @@ export class Client extends Store {
       result = await block(lock);
     } catch (error) {
       // Node's own calls wrap the reason of an aborted signal.
-      throw lock.lost.aborted && (error as Error)?.cause === lock.lost.reason ? lock.lost.reason : error;
-    } finally {
-      await lock.release();
+      const reason = lock.lost.aborted && (error as Error)?.cause === lock.lost.reason ? lock.lost.reason : error;
+      await within(lock.release().catch(ignore), CLEANUP_LIMIT);
+      throw reason;
     }
+    // A release that fails aborts `lost`.
+    await lock.release().catch(ignore);
     lock.lost.throwIfAborted();
     return result;
   }

@@ -5,7 +5,7 @@ import { LeaseLost, Refused } from "./errors.js";
 import { Retry } from "./retry.js";
 import { CLEANUP_LIMIT, type Transport } from "./transport.js";
 import { milliseconds } from "./values.js";
-import { childOf, ignore, sleep, within } from "./waiting.js";
+import { childOf, sleep, within } from "./waiting.js";
 
 // The holder gives up a little before the cluster does, because its timer may be late.
 const TRUSTED_SHARE = 0.98;
@@ -21,7 +21,7 @@ export class Lease {
   readonly #ended = new AbortController();
   #renewedAt = Infinity;
   #expiry: Alarm | undefined;
-  #release: Promise<void> | undefined;
+  #release: Promise<boolean> | undefined;
 
   private constructor(transport: Transport, ttl: number) {
     this.#transport = transport;
@@ -75,13 +75,20 @@ export class Lease {
   /**
    * @internal Like `revoke`, but in an outage it soon returns, and goes on trying in the background.
    * If the lease is still alive, `first` runs before the revocation, with a timeout in milliseconds.
+   * Returns whether a member has confirmed the revocation.
    */
-  async release(first?: (timeout: number) => Promise<void>): Promise<void> {
+  async release(first?: (timeout: number) => Promise<unknown>): Promise<boolean> {
     const timeout = Math.min(this.#ttl, this.#transport.timeout);
-    const warn = (error: Error) => this.#transport.warn(`could not revoke lease ${this.id}, which expires by itself: ${error.message}`);
+    const isClosing = this.#transport.closing.aborted;
     const retry = new Retry(performance.now() + timeout);
-    this.#release ??= this.#revoke(retry, first && (() => first(timeout))).catch(this.#transport.closing.aborted ? ignore : warn);
-    await within(this.#release, CLEANUP_LIMIT);
+    this.#release ??= this.#revoke(retry, first && (() => first(timeout))).then(
+      () => true,
+      (error: Error) => {
+        if (!isClosing) this.#transport.warn(`could not revoke lease ${this.id}, which expires by itself: ${error.message}`);
+        return false;
+      },
+    );
+    return (await within(this.#release, CLEANUP_LIMIT)) ?? false;
   }
 
   /** @internal */
@@ -102,13 +109,12 @@ export class Lease {
     this.#ended.abort(new LeaseLost(`lease ${this.id} ${why}`));
   }
 
-  async #revoke(retry: Retry, first?: () => Promise<void>): Promise<void> {
+  async #revoke(retry: Retry, first?: () => Promise<unknown>): Promise<void> {
     fireDueAlarms();
     const wasAlive = !this.ended.aborted;
     this.#end("was revoked");
     try {
-      // If `first` fails, the revocation still deletes the keys.
-      if (wasAlive && first) await first().catch(ignore);
+      if (wasAlive && first) await first();
       await this.#transport.call("/v1/lease/revoke", { id: String(this.id) }, retry);
     } catch (error) {
       if (!(error instanceof Refused && error.code === "NOT_FOUND")) throw error;

@@ -2,7 +2,7 @@
 
 import { punctualController } from "./alarms.js";
 import { LOCK } from "./connection.js";
-import { LeaseLost, LockLost, LockTimeout, Refused } from "./errors.js";
+import { LeaseLost, LockLost, LockTimeout, OutcomeUnknown, Refused, Unavailable } from "./errors.js";
 import { Lease } from "./lease.js";
 import { Retry } from "./retry.js";
 import type { Transport } from "./transport.js";
@@ -30,6 +30,7 @@ export class Lock {
   readonly #transport: Transport;
   readonly #lease: Lease;
   readonly #lost = punctualController();
+  #deletion: Promise<Error | undefined> | undefined;
 
   /** @internal */
   constructor(
@@ -68,14 +69,34 @@ export class Lock {
     }
   }
 
-  /** Never throws. It aborts `lost` if the lock turns out to be broken. If no member answers, the lock expires after its time to live. */
-  release(): Promise<void> {
-    return this.#lease.release(async (timeout) => {
-      // The watch may not have reported a deletion yet. In the session, a repeated request gets the first answer.
-      const request = { compare: [this.fence], operations: [txn.delete(this.key)] };
-      const { succeeded } = await this.#transport.write<{ succeeded: boolean }>("/v1/kv/transact", request, {}, timeout);
-      if (!succeeded) this.#lost.abort(new LockLost(`the lock "${this.name}" is lost: its key was deleted before the release`));
+  /**
+   * Frees the lock, and aborts `lost` if it turns out to be broken. If no member confirms the release, it also throws `Unavailable` or
+   * `OutcomeUnknown`, and the lock expires after its time to live. It does not throw for a lock that was already lost.
+   */
+  async release(): Promise<void> {
+    const isRevoked = await this.#lease.release((timeout) => {
+      this.#deletion = this.#deleteKey(timeout);
+      return this.#deletion;
     });
+    const failure = await this.#deletion;
+    if (!failure || isRevoked) return;
+    const message = `could not release the lock "${this.name}", which expires after its time to live: ${failure.message}`;
+    throw failure instanceof OutcomeUnknown ? new OutcomeUnknown(message) : new Unavailable(message);
+  }
+
+  /** Returns its error, so that the lease's revocation still follows. */
+  async #deleteKey(timeout: number): Promise<Error | undefined> {
+    const lose = (why: string) => this.#lost.abort(new LockLost(`the lock "${this.name}" is lost: ${why}`));
+    // The watch may not have reported a deletion yet. In the session, a repeated request gets the first answer.
+    const request = { compare: [this.fence], operations: [txn.delete(this.key)] };
+    try {
+      const { succeeded } = await this.#transport.write<{ succeeded: boolean }>("/v1/kv/transact", request, {}, timeout);
+      if (!succeeded) lose("its key was deleted before the release");
+      return undefined;
+    } catch (error) {
+      lose(`no member confirmed that it was held until the release: ${(error as Error).message}`);
+      return error as Error;
+    }
   }
 }
 

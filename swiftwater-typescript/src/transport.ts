@@ -48,7 +48,7 @@ export class Transport {
   readonly timeout: number;
   readonly warn: (message: string) => void;
   /** Each revokes one lease. */
-  readonly cleanups = new Set<() => Promise<void>>();
+  readonly cleanups = new Set<() => Promise<unknown>>();
   readonly #closing = new AbortController();
   readonly #closed = new AbortController();
   #closure: Promise<void> | undefined;
