@@ -37,10 +37,11 @@ async function hold({ id, name, ttl, wait, value, break: breaks, freeze }, signa
   await db.withLock(name, block, { ttl, wait: wait ?? undefined, value, signal });
 }
 
-async function follow({ id, prefix, slow }, signal) {
+async function follow({ id, prefix, slow, syncs }, signal) {
   let calls = 0;
   async function onChange(view) {
     commands.get(id).view = view;
+    if (syncs) await view.sync();
     say(id, { event: "view", entries: Object.fromEntries(view) });
     if (slow && ++calls > 1) await sleep(60_000);
   }
@@ -95,6 +96,9 @@ async function perform(command, signal) {
     case "view":
       return follow(command, signal);
     case "read_view":
+      return Object.fromEntries(commands.get(target).view);
+    case "sync_view":
+      await commands.get(target).view.sync({ signal });
       return Object.fromEntries(commands.get(target).view);
     case "misplace":
       return db.set(key, "", { expires: 30 });

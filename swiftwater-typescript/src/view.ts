@@ -1,9 +1,11 @@
 // Two recipes that follow a prefix: the live view, and the observer of an election.
 
-import { Compacted } from "./errors.js";
+import { type Last, optionsOf } from "./arguments.js";
+import { Compacted, Refused, SwiftwaterError, Unavailable } from "./errors.js";
 import { list } from "./listing.js";
+import type { Retry } from "./retry.js";
 import type { Transport } from "./transport.js";
-import type { Data, Value } from "./values.js";
+import { type Data, encodeBytes, type Value } from "./values.js";
 import { backoff, type CallOptions, childOf, ignore, sleep } from "./waiting.js";
 import { type Change, revisions } from "./watch.js";
 
@@ -18,11 +20,24 @@ export interface View extends ReadonlyMap<string, Value> {
   readonly revision: number;
   /** True while the view keeps its last contents: after `close`, and from some seconds into an outage until its end. */
   readonly isCutOff: boolean;
+  /** Resolves once the view shows every write that was acknowledged before the call. It throws `Unavailable` after the client's timeout. */
+  sync(options?: CallOptions): Promise<void>;
   close(): void;
 }
 
-/** A listing replaces all earlier keys. */
-type Update = { isListing: boolean; changes: Change[]; revision: number };
+/** One listing, and the watch that continues it. */
+interface Round {
+  readonly began: number;
+  readonly clusterId: string;
+  /** The view has applied all changes up to and including this revision. */
+  through: number;
+  /** Ends the watch, so that the next round begins. */
+  end(): void;
+}
+
+/** A listing comes with its `round`, and replaces all earlier keys. Any other update without changes reports progress. */
+type Update = { round?: Round; changes: Change[]; revision: number };
+type Progress = { revision: number; last_change: number; cluster_id: string };
 
 /** Yields a listing and then each revision, and lists again when the watch ends. `timeout` applies to the first listing. */
 async function* updates(
@@ -32,25 +47,34 @@ async function* updates(
   timeout: number,
   setCutOff: (isCutOff: boolean) => void = ignore,
 ): AsyncGenerator<Update> {
-  // A member without a quorum accepts a watch, but not a read.
-  async function onBreak(): Promise<void> {
-    setCutOff(true);
-    await list(transport, prefix, { limit: 1, keysOnly: true, signal }, Infinity);
-  }
   for (let failures = 0; ; failures++) {
+    const began = performance.now();
     const after = await list(transport, prefix, { signal }, failures === 0 ? timeout : Infinity);
-    setCutOff(false);
-    yield { isListing: true, changes: after, revision: after.revision };
+    const scope = childOf(signal);
+    // A member without a quorum accepts a watch, but not a read.
+    async function onBreak(): Promise<void> {
+      scope.signal.throwIfAborted();
+      setCutOff(true);
+      await list(transport, prefix, { limit: 1, keysOnly: true, signal: scope.signal }, Infinity);
+    }
     try {
-      for await (const batch of revisions(transport, prefix, { after, signal, onBreak })) {
+      setCutOff(false);
+      const round = { began, clusterId: after.clusterId, through: after.revision, end: () => scope.abort() };
+      yield { round, changes: after, revision: after.revision };
+      for await (const { complete, through } of revisions(transport, prefix, { after, signal: scope.signal, onBreak })) {
         setCutOff(false);
-        for (const changes of batch) {
+        for (const changes of complete) {
           signal.throwIfAborted();
-          yield { isListing: false, changes, revision: (changes[0] as Change).revision };
+          yield { changes, revision: (changes[0] as Change).revision };
         }
+        yield { changes: [], revision: through };
       }
     } catch (error) {
+      signal.throwIfAborted();
+      if (scope.signal.aborted) continue;
       if (!(error instanceof Compacted)) throw error;
+    } finally {
+      scope.abort();
     }
     setCutOff(true);
     await sleep(backoff(failures), signal);
@@ -62,25 +86,33 @@ function refuseChange(): never {
 }
 
 export class LiveView extends Map<string, Value> implements View {
+  readonly #transport: Transport;
+  readonly #prefix: Data;
   readonly #scope: AbortController;
+  /** Each wakes a call of `sync` after the next update. */
+  readonly #sleepers = new Set<() => void>();
+  /** `open` resolves only after the first listing has set this. */
+  #round!: Round;
   #revision = 0;
   #isCutOff = false;
 
-  private constructor(scope: AbortController) {
+  private constructor(transport: Transport, prefix: Data, signal: AbortSignal | undefined) {
     super();
-    this.#scope = scope;
+    this.#transport = transport;
+    this.#prefix = prefix;
+    this.#scope = childOf(signal, transport.closing);
   }
 
   /** Resolves after the first listing. */
   static open(transport: Transport, prefix: Data, { signal, onChange }: ViewOptions): Promise<View> {
-    const view = new LiveView(childOf(signal, transport.closing));
+    const view = new LiveView(transport, prefix, signal);
     return new Promise((resolve, reject) => {
       const notify = async () => {
         resolve(view);
         await onChange?.(view);
       };
       // A callback's error is an unhandled rejection, as in an event listener. It does not stop the view.
-      view.#follow(transport, prefix, notify).catch((error) => {
+      view.#follow(notify).catch((error) => {
         view.close();
         reject(error);
       });
@@ -95,8 +127,22 @@ export class LiveView extends Map<string, Value> implements View {
     return this.#isCutOff || this.#scope.signal.aborted;
   }
 
+  async sync(...rest: Last): Promise<void> {
+    const scope = childOf(optionsOf("sync", rest, "signal").signal, this.#scope.signal);
+    const retry = this.#transport.retry({ signal: scope.signal });
+    const calledAt = performance.now();
+    try {
+      // A listing that began after the call has all earlier writes.
+      do {
+        if (await this.#catchUp(this.#round, retry)) return;
+      } while (this.#round.began <= calledAt);
+    } finally {
+      scope.abort();
+    }
+  }
+
   close(): void {
-    this.#scope.abort();
+    this.#scope.abort(new SwiftwaterError(`the view of "${this.#prefix}" is closed; open a new one`));
   }
 
   override set(): never {
@@ -111,7 +157,53 @@ export class LiveView extends Map<string, Value> implements View {
     refuseChange();
   }
 
-  async #follow(transport: Transport, prefix: Data, notify: () => void): Promise<never> {
+  /** Returns false if the next round begins first. */
+  async #catchUp(round: Round, retry: Retry): Promise<boolean> {
+    const request = { prefix: encodeBytes(this.#prefix), after_revision: round.through };
+    const progress = await this.#transport.call<Progress>("/v1/kv/progress", request, retry).catch((error) => {
+      if (!(error instanceof Refused && error.code === "OUT_OF_RANGE")) throw error;
+    });
+    // The history is compacted, or the store was replaced. The watch may never notice a compaction.
+    const needsListing = progress?.cluster_id !== round.clusterId;
+    if (needsListing) round.end();
+    while (needsListing || round.through < progress.last_change) {
+      if (this.#round !== round) return false;
+      await this.#nextUpdate(retry);
+    }
+    round.through = Math.max(round.through, progress.revision);
+    return true;
+  }
+
+  async #nextUpdate(retry: Retry): Promise<void> {
+    if (performance.now() >= retry.deadline) {
+      throw new Unavailable(`the view of "${this.#prefix}" did not catch up in time; try again, or raise timeout`);
+    }
+    let wake = ignore;
+    const update = new Promise<void>((resolve) => {
+      wake = resolve;
+    });
+    this.#sleepers.add(wake);
+    await retry.wait(update).finally(() => this.#sleepers.delete(wake));
+  }
+
+  /** Returns whether the update was more than a report of progress. */
+  #apply({ round, changes, revision }: Update): boolean {
+    if (round) super.clear();
+    for (const { key, value } of changes) {
+      if (value === undefined) super.delete(key);
+      else super.set(key, value);
+    }
+    this.#round = round ?? this.#round;
+    this.#round.through = Math.max(this.#round.through, revision);
+    for (const wake of this.#sleepers) wake();
+    if (!round && changes.length === 0) return false;
+    this.#revision = revision;
+    return true;
+  }
+
+  async #follow(notify: () => void): Promise<never> {
+    const transport = this.#transport;
+    const prefix = this.#prefix;
     const { signal } = this.#scope;
     const setCutOff = (isCutOff: boolean) => {
       this.#isCutOff = isCutOff;
@@ -120,14 +212,8 @@ export class LiveView extends Map<string, Value> implements View {
     for (;;) {
       try {
         for await (const update of updates(transport, prefix, signal, hasListed ? Infinity : transport.timeout, setCutOff)) {
-          if (update.isListing) super.clear();
-          for (const { key, value } of update.changes) {
-            if (value === undefined) super.delete(key);
-            else super.set(key, value);
-          }
-          this.#revision = update.revision;
           hasListed = true;
-          notify();
+          if (this.#apply(update)) notify();
         }
       } catch (error) {
         if (!hasListed || signal.aborted) throw error;
@@ -141,16 +227,17 @@ export class LiveView extends Map<string, Value> implements View {
 
 export async function* observe(transport: Transport, name: string, options: CallOptions): AsyncGenerator<Value | undefined, void> {
   const scope = childOf(options.signal, transport.closing);
+  // The oldest key comes first: a listing is sorted once, and each later key is the newest.
   const queue = new Map<string, Change>();
   let reported: string | undefined;
   try {
-    for await (const { isListing, changes } of updates(transport, `${name}/`, scope.signal, transport.timeout)) {
-      if (isListing) queue.clear();
-      for (const change of changes) {
-        if (change.value === undefined) queue.delete(change.key);
-        else queue.set(change.key, change);
+    for await (const { round, changes } of updates(transport, `${name}/`, scope.signal, transport.timeout)) {
+      if (round) queue.clear();
+      for (const change of changes.sort((a, b) => a.created - b.created)) {
+        if (queue.get(change.key)?.created !== change.created) queue.delete(change.key);
+        if (change.value !== undefined) queue.set(change.key, change);
       }
-      const [leader] = [...queue.values()].sort((a, b) => a.created - b.created);
+      const [leader] = queue.values();
       const current = `${leader?.revision} ${leader?.key}`;
       if (current !== reported) yield leader?.value;
       reported = current;

@@ -38,6 +38,8 @@ export type Watched = Data | { key: Data };
 
 type WireChange = Omit<WireEntry, "created"> & { created?: number; previous?: WireValue };
 type Message = { revision: number; changes?: WireChange[]; compacted_revision?: number; cluster_id: string };
+/** The revisions that a message completes. With them, the watch has had all changes up to and including `through`. */
+type Batch = { complete: Change[][]; through: number };
 type Position = Pick<Listing, "revision" | "clusterId">;
 type Following = Omit<WatchOptions, "after"> & { after?: Position; signal: AbortSignal; deadline?: number; onBreak?: () => Promise<void> };
 
@@ -56,8 +58,8 @@ function decodeChange({ key, value, revision, created = 0, previous }: WireChang
   return { key: decodeKey(key), value: decodeValue(value), revision, created, previous: decodeValue(previous) };
 }
 
-/** For each message, yields the revisions that it completes. `deadline` applies until the first message. */
-export async function* revisions(transport: Transport, keys: Watched, options: Following): AsyncGenerator<Change[][], never> {
+/** Yields a batch for each message. `deadline` applies until the first message. */
+export async function* revisions(transport: Transport, keys: Watched, options: Following): AsyncGenerator<Batch, never> {
   const { after, signal, withPrevious = false } = options;
   const isKey = typeof keys === "object" && "key" in keys;
   const escaped = bytes(isKey ? keys.key : keys)
@@ -91,7 +93,7 @@ export async function* revisions(transport: Transport, keys: Watched, options: F
       from = Math.max(from, message.revision + 1);
       deadline = Infinity;
       breaks = 0;
-      yield complete.map(([, changes]) => changes);
+      yield { complete: complete.map(([, changes]) => changes), through: from - 1 };
     }
     await options.onBreak?.();
     await sleep(backoff(breaks), signal);
@@ -115,7 +117,7 @@ export async function watch(transport: Transport, keys: Watched, options: WatchO
   async function* changes(): AsyncGenerator<Change> {
     try {
       for (let next = first; ; next = await source.next()) {
-        for (const change of next.value.flat()) {
+        for (const change of next.value.complete.flat()) {
           scope.signal.throwIfAborted();
           yield change;
         }
@@ -154,8 +156,8 @@ export async function untilGone(
       after = listing;
     }
     try {
-      for await (const batch of revisions(transport, { key }, { after, signal })) {
-        if (batch.flat().some((change) => change.value === undefined)) return;
+      for await (const { complete } of revisions(transport, { key }, { after, signal })) {
+        if (complete.flat().some((change) => change.value === undefined)) return;
       }
     } catch (error) {
       if (!(error instanceof Compacted)) throw error;
