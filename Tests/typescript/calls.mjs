@@ -244,6 +244,37 @@ const cases = {
     assert.equal(await db.withLock("office", () => 7, { wait: 0 }), 7);
   },
 
+  async leaders() {
+    for (const key of ["b", "c", "a"]) await db.set(`vote/${key}`, key);
+    const observer = db.observe("vote");
+    assert.equal(await next(observer), "b");
+    const steps = [
+      [[txn.set("vote/0", "0"), txn.set("vote/b", "b again")], "b again"],
+      [[txn.set("vote/c", "c again"), txn.delete("vote/b")], "c again"],
+      [[txn.set("vote/b", "b returns"), txn.delete("vote/c")], "a"],
+      [[txn.delete("vote/a")], "0"],
+      [[txn.deleteRange("vote/")], undefined],
+    ];
+    for (const [operations, leader] of steps) {
+      await db.transact(operations);
+      assert.deepEqual(await observer.next(), { done: false, value: leader });
+    }
+    await observer.return();
+  },
+
+  async syncs() {
+    let changes = 0;
+    const view = await db.view("y/", { onChange: () => changes++ });
+    for (const number of numbers(50)) {
+      const revision = await db.set("y/k", String(number));
+      await db.set("y", "outside");
+      await Promise.all([view.sync(), view.sync()]);
+      assert.deepEqual([view.get("y/k"), view.revision, changes], [String(number), revision, number + 2]);
+    }
+    await assert.rejects(view.sync({ timeout: 1 }), TypeError);
+    view.close();
+  },
+
   async signals() {
     const controller = new AbortController();
     const { signal } = controller;

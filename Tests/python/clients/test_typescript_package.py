@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+from pathlib import Path
 
 import pytest
 from expect import eventually
@@ -15,6 +16,7 @@ from tls import SecureCluster
 
 pytestmark = [pytest.mark.suite(seconds=90, needs=("tsc", "biome"), setup=("typescript",)), pytest.mark.cluster(members=1)]
 CALLS = ROOT / "Tests/typescript/calls.mjs"
+FAULTS = ROOT / "Tests/typescript/faults.mjs"
 DISCOVERY = ROOT / "Examples/typescript/discovery.ts"
 TOOL = ROOT / "scripts/typescript"
 
@@ -24,7 +26,7 @@ def project():
     """A folder outside the checkout, with the tarball installed and the examples compiled against it."""
     with Rig() as rig:
         install_tarball(rig, "1.2.3+4.05", {"type": "module"})
-        for path in CALLS, DISCOVERY:
+        for path in CALLS, FAULTS, DISCOVERY:
             shutil.copy(path, rig.directory)
         (rig.directory / "manual.ts").write_text(*blocks(page("use/typescript"), "ts"))
         rig.run(TOOL, "tsc", "--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node", "discovery.ts", "manual.ts", status=0)
@@ -74,9 +76,18 @@ def test_the_tarball_has_the_releases_version_and_no_dependencies(project):
     assert [*project.glob("node_modules/[!.]*")] == [installed]
 
 
-@pytest.mark.parametrize("case", re.findall(r"^  async (\w+)\(\)", CALLS.read_text(), re.M))
+def cases_of(path: Path) -> list[str]:
+    return re.findall(r"^  async (\w+)\(\)", path.read_text(), re.M)
+
+
+@pytest.mark.parametrize("case", cases_of(CALLS))
 def test_calls(project, shared, case):
     shared.run("node", project / CALLS.name, case, free_address(), env=settings(shared), status=0)
+
+
+@pytest.mark.parametrize("case", cases_of(FAULTS))
+def test_faults(project, shared, case):
+    shared.run("node", project / FAULTS.name, case, env=settings(shared), status=0)
 
 
 def test_the_manuals_example_prints_its_comment(project, shared):

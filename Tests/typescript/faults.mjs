@@ -1,0 +1,101 @@
+// Cases with a member that misbehaves, or is older. `node faults.mjs NAME` runs one case.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import http2 from "node:http2";
+import { Client, LockLost, txn } from "swiftwater";
+
+const member = process.env.SWIFTWATER_ENDPOINTS;
+const db = new Client();
+const onWarning = () => {};
+
+/** Starts a proxy for the member, and returns its address. `intercept` may answer a call itself, by returning a status and a body. */
+async function proxy(intercept) {
+  const upstream = http2.connect(`http://${member}`);
+  const server = http2.createServer().on("stream", (stream, headers) => {
+    stream.on("error", () => {});
+    const [status, body] = intercept(headers[":path"].replace(/^\/v1\/|\?.*/g, "")) ?? [];
+    if (status) {
+      stream.respond({ ":status": status });
+      return stream.resume().end(JSON.stringify(body));
+    }
+    const call = upstream.request(headers).on("error", () => {});
+    if (headers[":method"] === "POST") stream.pipe(call);
+    call.on("response", (response) => {
+      if (stream.destroyed) return;
+      stream.respond(response);
+      call.pipe(stream);
+    });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return `127.0.0.1:${server.address().port}`;
+}
+
+/** The answers of 0.5.0 to locks, progress and increments. */
+function older(call) {
+  if (call === "kv/transact") return [400, { code: "INVALID_ARGUMENT", message: "unknown field", not_applied: true }];
+  if (["kv/increment", "kv/progress", "lease/lock"].includes(call)) return [404, {}];
+}
+
+const cases = {
+  async olderMembers() {
+    const old = [await proxy(older), await proxy(older)];
+    const calls = [
+      (client) => client.increment("hits"),
+      (client) => client.transact([txn.increment("hits")]),
+      (client) => client.transact([], { when: [txn.absent("hits")], otherwise: [txn.increment("hits")] }),
+      (client) => client.withLock("door", () => {}),
+      async (client) => (await client.view("hits")).sync(),
+    ];
+    for (const call of calls) {
+      await assert.rejects(call(new Client(old, { timeout: Infinity })), { code: "UNIMPLEMENTED", message: /upgraded to 0\.6\.0/ });
+      await call(new Client([...old, member]));
+    }
+    assert.deepEqual([await db.get("hits"), await db.count("door/")], ["3", 0]);
+  },
+
+  async fullMember() {
+    const full = [429, { code: "RESOURCE_EXHAUSTED", reason: "atLimit", message: "too many waiters", not_applied: true }];
+    const client = new Client([await proxy((call) => (call === "lease/lock" ? full : undefined)), member]);
+    assert.equal(await client.withLock("crowded", () => 7), 7);
+  },
+
+  async unconfirmedRelease() {
+    let isDown = false;
+    const address = await proxy(() => (isDown ? [503, {}] : undefined));
+    const client = new Client(address, { timeout: 3, onWarning });
+    const lock = await client.lock("unconfirmed", { ttl: 600 });
+    const failure = new Error("the block's own error");
+    const block = async () => {
+      await client.set("opens the session", "");
+      isDown = true;
+      throw failure;
+    };
+    const failing = client.withLock("failing", block, { ttl: 600 });
+    while (!isDown) await db.get("k");
+    await Promise.all([
+      assert.rejects(failing, (error) => error === failure),
+      assert.rejects(lock.release(), { name: "OutcomeUnknown", message: /"unconfirmed", which expires/ }),
+    ]);
+    assert.ok(lock.lost.reason instanceof LockLost);
+  },
+
+  async stalledWatch() {
+    const client = new Client(await proxy((call) => (call === "kv/watch" ? [429, {}] : undefined)), { timeout: 3 });
+    const view = await client.view("stalled/");
+    await db.set("outside", "");
+    await view.sync();
+    await db.set("stalled/k", "");
+    const controller = new AbortController();
+    const aborted = view.sync({ signal: controller.signal });
+    controller.abort();
+    await assert.rejects(aborted, { name: "AbortError" });
+    await assert.rejects(view.sync(), { name: "Unavailable", message: /did not catch up/ });
+    const pending = view.sync();
+    view.close();
+    await Promise.all([pending, view.sync()].map((call) => assert.rejects(call, /"stalled\/" is closed/)));
+  },
+};
+
+await cases[process.argv[2]]();
+process.exit(0);
