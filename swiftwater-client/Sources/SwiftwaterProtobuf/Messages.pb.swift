@@ -1,4 +1,4 @@
-// Made by scripts/generate-library-proto from definitions with SHA-256 f994d63bdef04c127250d22ff5c4520a9530de109294facdabca8376571e27e0.
+// Made by scripts/generate-library-proto from definitions with SHA-256 20c040873389281c964fa43a03c1ff9bb9082d3ce99d0447f3b259ab0c8764a5.
 // DO NOT EDIT.
 // swift-format-ignore-file
 // swiftlint:disable all
@@ -435,6 +435,77 @@ package nonisolated struct ProtoAppendResponse: Sendable {
   // methods supported on all messages.
 
   package var length: UInt64 = 0
+
+  package var revision: UInt64 = 0
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoIncrementRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var key: Data = Data()
+
+  package var by: Int64 = 0
+
+  package var ttlMs: UInt64 = 0
+
+  package var lowerBound: ProtoIncrementRequest.OneOf_LowerBound? = nil
+
+  package var min: Int64 {
+    get {
+      if case .min(let v)? = lowerBound {return v}
+      return 0
+    }
+    set {lowerBound = .min(newValue)}
+  }
+
+  package var upperBound: ProtoIncrementRequest.OneOf_UpperBound? = nil
+
+  package var max: Int64 {
+    get {
+      if case .max(let v)? = upperBound {return v}
+      return 0
+    }
+    set {upperBound = .max(newValue)}
+  }
+
+  package var requestID: ProtoRequestId {
+    get {_requestID ?? ProtoRequestId()}
+    set {_requestID = newValue}
+  }
+  /// Returns true if `requestID` has been explicitly set.
+  package var hasRequestID: Bool {self._requestID != nil}
+  /// Clears the value of `requestID`. Subsequent reads from it will return its default value.
+  package mutating func clearRequestID() {self._requestID = nil}
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package nonisolated enum OneOf_LowerBound: Equatable, Sendable {
+    case min(Int64)
+
+  }
+
+  package nonisolated enum OneOf_UpperBound: Equatable, Sendable {
+    case max(Int64)
+
+  }
+
+  package init() {}
+
+  fileprivate var _requestID: ProtoRequestId? = nil
+}
+
+package nonisolated struct ProtoIncrementResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var value: Int64 = 0
 
   package var revision: UInt64 = 0
 
@@ -930,6 +1001,14 @@ package nonisolated struct ProtoOperation: Sendable {
     set {request = .deleteRange(newValue)}
   }
 
+  package var increment: ProtoIncrementRequest {
+    get {
+      if case .increment(let v)? = request {return v}
+      return ProtoIncrementRequest()
+    }
+    set {request = .increment(newValue)}
+  }
+
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
   package nonisolated enum OneOf_Request: Equatable, Sendable {
@@ -943,6 +1022,7 @@ package nonisolated struct ProtoOperation: Sendable {
     case transact(ProtoTransactRequest)
     case range(ProtoRangeRequest)
     case deleteRange(ProtoDeleteRangeRequest)
+    case increment(ProtoIncrementRequest)
 
   }
 
@@ -1052,6 +1132,14 @@ package nonisolated struct ProtoOperationResult: Sendable {
     set {response = .deleteRange(newValue)}
   }
 
+  package var increment: ProtoIncrementResponse {
+    get {
+      if case .increment(let v)? = response {return v}
+      return ProtoIncrementResponse()
+    }
+    set {response = .increment(newValue)}
+  }
+
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
   package nonisolated enum OneOf_Response: Equatable, Sendable {
@@ -1065,6 +1153,7 @@ package nonisolated struct ProtoOperationResult: Sendable {
     case transact(ProtoTransactResponse)
     case range(ProtoRangeResponse)
     case deleteRange(ProtoDeleteRangeResponse)
+    case increment(ProtoIncrementResponse)
 
   }
 
@@ -1168,6 +1257,67 @@ package nonisolated struct ProtoWatchResponse: Sendable {
   package var changes: [ProtoChange] = []
 
   package var compactedRevision: UInt64 = 0
+
+  package var clusterID: UInt64 = 0
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoProgressRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var keys: ProtoProgressRequest.OneOf_Keys? = nil
+
+  package var key: Data {
+    get {
+      if case .key(let v)? = keys {return v}
+      return Data()
+    }
+    set {keys = .key(newValue)}
+  }
+
+  package var prefix: Data {
+    get {
+      if case .prefix(let v)? = keys {return v}
+      return Data()
+    }
+    set {keys = .prefix(newValue)}
+  }
+
+  package var span: ProtoKeySpan {
+    get {
+      if case .span(let v)? = keys {return v}
+      return ProtoKeySpan()
+    }
+    set {keys = .span(newValue)}
+  }
+
+  package var afterRevision: UInt64 = 0
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package nonisolated enum OneOf_Keys: Equatable, Sendable {
+    case key(Data)
+    case prefix(Data)
+    case span(ProtoKeySpan)
+
+  }
+
+  package init() {}
+}
+
+package nonisolated struct ProtoProgressResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var revision: UInt64 = 0
+
+  package var lastChange: UInt64 = 0
 
   package var clusterID: UInt64 = 0
 
@@ -1429,6 +1579,55 @@ package nonisolated struct ProtoLeaseInfo: Sendable {
   package var id: UInt64 = 0
 
   package var ttlMs: UInt64 = 0
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoLockRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var name: Data = Data()
+
+  package var lease: UInt64 = 0
+
+  package var value: ProtoValue {
+    get {_value ?? ProtoValue()}
+    set {_value = newValue}
+  }
+  /// Returns true if `value` has been explicitly set.
+  package var hasValue: Bool {self._value != nil}
+  /// Clears the value of `value`. Subsequent reads from it will return its default value.
+  package mutating func clearValue() {self._value = nil}
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+
+  fileprivate var _value: ProtoValue? = nil
+}
+
+package nonisolated struct ProtoLockResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var held: Bool = false
+
+  package var key: Data = Data()
+
+  package var token: UInt64 = 0
+
+  package var revision: UInt64 = 0
+
+  package var clusterID: UInt64 = 0
+
+  package var blockingKey: Data = Data()
+
+  package var obstacle: String = String()
 
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -2184,6 +2383,114 @@ nonisolated extension ProtoAppendResponse: SwiftProtobuf.Message, SwiftProtobuf.
   }
 }
 
+nonisolated extension ProtoIncrementRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".IncrementRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}key\0\u{1}by\0\u{3}ttl_ms\0\u{1}min\0\u{1}max\0\u{4}\u{3}request_id\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.key) }()
+      case 2: try { try decoder.decodeSingularSInt64Field(value: &self.by) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.ttlMs) }()
+      case 4: try {
+        var v: Int64?
+        try decoder.decodeSingularSInt64Field(value: &v)
+        if let v = v {
+          if self.lowerBound != nil {try decoder.handleConflictingOneOf()}
+          self.lowerBound = .min(v)
+        }
+      }()
+      case 5: try {
+        var v: Int64?
+        try decoder.decodeSingularSInt64Field(value: &v)
+        if let v = v {
+          if self.upperBound != nil {try decoder.handleConflictingOneOf()}
+          self.upperBound = .max(v)
+        }
+      }()
+      case 8: try { try decoder.decodeSingularMessageField(value: &self._requestID) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.key.isEmpty {
+      try visitor.visitSingularBytesField(value: self.key, fieldNumber: 1)
+    }
+    if self.by != 0 {
+      try visitor.visitSingularSInt64Field(value: self.by, fieldNumber: 2)
+    }
+    if self.ttlMs != 0 {
+      try visitor.visitSingularUInt64Field(value: self.ttlMs, fieldNumber: 3)
+    }
+    try { if case .min(let v)? = self.lowerBound {
+      try visitor.visitSingularSInt64Field(value: v, fieldNumber: 4)
+    } }()
+    try { if case .max(let v)? = self.upperBound {
+      try visitor.visitSingularSInt64Field(value: v, fieldNumber: 5)
+    } }()
+    try { if let v = self._requestID {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 8)
+    } }()
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoIncrementRequest, rhs: ProtoIncrementRequest) -> Bool {
+    if lhs.key != rhs.key {return false}
+    if lhs.by != rhs.by {return false}
+    if lhs.ttlMs != rhs.ttlMs {return false}
+    if lhs.lowerBound != rhs.lowerBound {return false}
+    if lhs.upperBound != rhs.upperBound {return false}
+    if lhs._requestID != rhs._requestID {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoIncrementResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".IncrementResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}value\0\u{1}revision\0\u{b}header\0\u{c}\u{f}\u{1}")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularSInt64Field(value: &self.value) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.revision) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.value != 0 {
+      try visitor.visitSingularSInt64Field(value: self.value, fieldNumber: 1)
+    }
+    if self.revision != 0 {
+      try visitor.visitSingularUInt64Field(value: self.revision, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoIncrementResponse, rhs: ProtoIncrementResponse) -> Bool {
+    if lhs.value != rhs.value {return false}
+    if lhs.revision != rhs.revision {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
 nonisolated extension ProtoKeysRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".KeysRequest"
   package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}prefix\0\u{3}start_after\0\u{1}limit\0\u{4}\u{3}at_revision\0\u{1}consistency\0")
@@ -2851,7 +3158,7 @@ nonisolated extension ProtoKeySpan: SwiftProtobuf.Message, SwiftProtobuf._Messag
 
 nonisolated extension ProtoOperation: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".Operation"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ping\0\u{1}get\0\u{1}set\0\u{1}strlen\0\u{1}delete\0\u{1}append\0\u{1}keys\0\u{1}transact\0\u{1}range\0\u{3}delete_range\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ping\0\u{1}get\0\u{1}set\0\u{1}strlen\0\u{1}delete\0\u{1}append\0\u{1}keys\0\u{1}transact\0\u{1}range\0\u{3}delete_range\0\u{1}increment\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2989,6 +3296,19 @@ nonisolated extension ProtoOperation: SwiftProtobuf.Message, SwiftProtobuf._Mess
           self.request = .deleteRange(v)
         }
       }()
+      case 11: try {
+        var v: ProtoIncrementRequest?
+        var hadOneofValue = false
+        if let current = self.request {
+          hadOneofValue = true
+          if case .increment(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.request = .increment(v)
+        }
+      }()
       default: break
       }
     }
@@ -3039,6 +3359,10 @@ nonisolated extension ProtoOperation: SwiftProtobuf.Message, SwiftProtobuf._Mess
     case .deleteRange?: try {
       guard case .deleteRange(let v)? = self.request else { preconditionFailure() }
       try visitor.visitSingularMessageField(value: v, fieldNumber: 10)
+    }()
+    case .increment?: try {
+      guard case .increment(let v)? = self.request else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
     }()
     case nil: break
     }
@@ -3094,7 +3418,7 @@ nonisolated extension ProtoTransactResponse: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension ProtoOperationResult: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".OperationResult"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ping\0\u{1}get\0\u{1}set\0\u{1}strlen\0\u{1}delete\0\u{1}append\0\u{1}keys\0\u{1}transact\0\u{1}range\0\u{3}delete_range\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ping\0\u{1}get\0\u{1}set\0\u{1}strlen\0\u{1}delete\0\u{1}append\0\u{1}keys\0\u{1}transact\0\u{1}range\0\u{3}delete_range\0\u{1}increment\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -3232,6 +3556,19 @@ nonisolated extension ProtoOperationResult: SwiftProtobuf.Message, SwiftProtobuf
           self.response = .deleteRange(v)
         }
       }()
+      case 11: try {
+        var v: ProtoIncrementResponse?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .increment(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .increment(v)
+        }
+      }()
       default: break
       }
     }
@@ -3282,6 +3619,10 @@ nonisolated extension ProtoOperationResult: SwiftProtobuf.Message, SwiftProtobuf
     case .deleteRange?: try {
       guard case .deleteRange(let v)? = self.response else { preconditionFailure() }
       try visitor.visitSingularMessageField(value: v, fieldNumber: 10)
+    }()
+    case .increment?: try {
+      guard case .increment(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
     }()
     case nil: break
     }
@@ -3427,6 +3768,125 @@ nonisolated extension ProtoWatchResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.revision != rhs.revision {return false}
     if lhs.changes != rhs.changes {return false}
     if lhs.compactedRevision != rhs.compactedRevision {return false}
+    if lhs.clusterID != rhs.clusterID {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoProgressRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".ProgressRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}key\0\u{1}prefix\0\u{1}span\0\u{3}after_revision\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try {
+        var v: Data?
+        try decoder.decodeSingularBytesField(value: &v)
+        if let v = v {
+          if self.keys != nil {try decoder.handleConflictingOneOf()}
+          self.keys = .key(v)
+        }
+      }()
+      case 2: try {
+        var v: Data?
+        try decoder.decodeSingularBytesField(value: &v)
+        if let v = v {
+          if self.keys != nil {try decoder.handleConflictingOneOf()}
+          self.keys = .prefix(v)
+        }
+      }()
+      case 3: try {
+        var v: ProtoKeySpan?
+        var hadOneofValue = false
+        if let current = self.keys {
+          hadOneofValue = true
+          if case .span(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.keys = .span(v)
+        }
+      }()
+      case 4: try { try decoder.decodeSingularUInt64Field(value: &self.afterRevision) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    switch self.keys {
+    case .key?: try {
+      guard case .key(let v)? = self.keys else { preconditionFailure() }
+      try visitor.visitSingularBytesField(value: v, fieldNumber: 1)
+    }()
+    case .prefix?: try {
+      guard case .prefix(let v)? = self.keys else { preconditionFailure() }
+      try visitor.visitSingularBytesField(value: v, fieldNumber: 2)
+    }()
+    case .span?: try {
+      guard case .span(let v)? = self.keys else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
+    }()
+    case nil: break
+    }
+    if self.afterRevision != 0 {
+      try visitor.visitSingularUInt64Field(value: self.afterRevision, fieldNumber: 4)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoProgressRequest, rhs: ProtoProgressRequest) -> Bool {
+    if lhs.keys != rhs.keys {return false}
+    if lhs.afterRevision != rhs.afterRevision {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoProgressResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".ProgressResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}revision\0\u{3}last_change\0\u{3}cluster_id\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularUInt64Field(value: &self.revision) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.lastChange) }()
+      case 3: try { try decoder.decodeSingularFixed64Field(value: &self.clusterID) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.revision != 0 {
+      try visitor.visitSingularUInt64Field(value: self.revision, fieldNumber: 1)
+    }
+    if self.lastChange != 0 {
+      try visitor.visitSingularUInt64Field(value: self.lastChange, fieldNumber: 2)
+    }
+    if self.clusterID != 0 {
+      try visitor.visitSingularFixed64Field(value: self.clusterID, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoProgressResponse, rhs: ProtoProgressResponse) -> Bool {
+    if lhs.revision != rhs.revision {return false}
+    if lhs.lastChange != rhs.lastChange {return false}
     if lhs.clusterID != rhs.clusterID {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
@@ -3956,6 +4416,110 @@ nonisolated extension ProtoLeaseInfo: SwiftProtobuf.Message, SwiftProtobuf._Mess
   package static func ==(lhs: ProtoLeaseInfo, rhs: ProtoLeaseInfo) -> Bool {
     if lhs.id != rhs.id {return false}
     if lhs.ttlMs != rhs.ttlMs {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoLockRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".LockRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}lease\0\u{1}value\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.lease) }()
+      case 3: try { try decoder.decodeSingularMessageField(value: &self._value) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.name.isEmpty {
+      try visitor.visitSingularBytesField(value: self.name, fieldNumber: 1)
+    }
+    if self.lease != 0 {
+      try visitor.visitSingularUInt64Field(value: self.lease, fieldNumber: 2)
+    }
+    try { if let v = self._value {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
+    } }()
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoLockRequest, rhs: ProtoLockRequest) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.lease != rhs.lease {return false}
+    if lhs._value != rhs._value {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoLockResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".LockResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}held\0\u{1}key\0\u{1}token\0\u{1}revision\0\u{3}cluster_id\0\u{3}blocking_key\0\u{1}obstacle\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBoolField(value: &self.held) }()
+      case 2: try { try decoder.decodeSingularBytesField(value: &self.key) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.token) }()
+      case 4: try { try decoder.decodeSingularUInt64Field(value: &self.revision) }()
+      case 5: try { try decoder.decodeSingularFixed64Field(value: &self.clusterID) }()
+      case 6: try { try decoder.decodeSingularBytesField(value: &self.blockingKey) }()
+      case 7: try { try decoder.decodeSingularStringField(value: &self.obstacle) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.held != false {
+      try visitor.visitSingularBoolField(value: self.held, fieldNumber: 1)
+    }
+    if !self.key.isEmpty {
+      try visitor.visitSingularBytesField(value: self.key, fieldNumber: 2)
+    }
+    if self.token != 0 {
+      try visitor.visitSingularUInt64Field(value: self.token, fieldNumber: 3)
+    }
+    if self.revision != 0 {
+      try visitor.visitSingularUInt64Field(value: self.revision, fieldNumber: 4)
+    }
+    if self.clusterID != 0 {
+      try visitor.visitSingularFixed64Field(value: self.clusterID, fieldNumber: 5)
+    }
+    if !self.blockingKey.isEmpty {
+      try visitor.visitSingularBytesField(value: self.blockingKey, fieldNumber: 6)
+    }
+    if !self.obstacle.isEmpty {
+      try visitor.visitSingularStringField(value: self.obstacle, fieldNumber: 7)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoLockResponse, rhs: ProtoLockResponse) -> Bool {
+    if lhs.held != rhs.held {return false}
+    if lhs.key != rhs.key {return false}
+    if lhs.token != rhs.token {return false}
+    if lhs.revision != rhs.revision {return false}
+    if lhs.clusterID != rhs.clusterID {return false}
+    if lhs.blockingKey != rhs.blockingKey {return false}
+    if lhs.obstacle != rhs.obstacle {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
