@@ -25,7 +25,8 @@ private struct Command: Decodable {
     let from: Revision?
     let ttl: Double?
     let amount, most, least: Int?
-    let `break`: Bool?
+    let by: Int64?
+    let `break`, inTransaction: Bool?
     let target: Target?
 
     /// Another command, or the key that a transfer credits.
@@ -65,7 +66,9 @@ private let output = Mutex(FileHandle.standardOutput)
     static func main() throws {
         LoggingSystem.bootstrap { StreamLogHandler.standardError(label: $0) }
         let driver = try Driver(JSONDecoder().decode(Settings.self, from: Data(CommandLine.arguments[1].utf8)))
-        while let line = readLine() { driver.start(try JSONDecoder().decode(Command.self, from: Data(line.utf8))) }
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        while let line = readLine() { driver.start(try decoder.decode(Command.self, from: Data(line.utf8))) }
     }
 
     private init(_ settings: Settings) {
@@ -96,6 +99,8 @@ private let output = Mutex(FileHandle.standardOutput)
             try await client.set(key, to: Value(value))
         case "append":
             try await client.append(bytes: value.utf8, to: key)
+        case "increment":
+            return try await increment(key, command)
         case "delete_prefix":
             try await client.transact(then: [.delete(range)])
         case "delete_all":
@@ -140,6 +145,16 @@ private let output = Mutex(FileHandle.standardOutput)
             fatalError("unknown op '\(command.op)'")
         }
         return nil
+    }
+
+    private func increment(_ key: Key, _ command: Command) async throws -> Int64? {
+        let amount = command.by ?? 1
+        let ttl = command.ttl.map(Duration.seconds)
+        guard command.inTransaction == true else { return try await client.increment(key, by: amount, ttl: ttl) }
+        guard case .incremented(let sum) = try await client.transact(then: [.increment(key, by: amount, ttl: ttl)]).results.first else {
+            return nil
+        }
+        return sum
     }
 
     private func transfer(_ command: Command) async throws {

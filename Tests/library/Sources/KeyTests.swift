@@ -27,6 +27,23 @@ extension Library {
         }
     }
 
+    @Test("A counter has 64 bits, gets an expiry only when it is created, and counts in transactions")
+    func counters() async throws {
+        try await Cluster.run { _, client in
+            #expect(try await client.increment("hits", ttl: .seconds(600)) == 1)
+            let lease = try #require(await client.get("hits")?.lease)
+            #expect(try await client.increment("hits", by: -3, ttl: .seconds(5)) == -2)
+            let outcome = try await client.transact(then: [.increment("hits", by: 7), .increment("most", by: .max)])
+            #expect(outcome.results == [.incremented(to: 5), .incremented(to: .max)])
+            await expect(.failedPrecondition) { try await client.transact(then: [.increment("hits"), .increment("most")]) }
+            await expect(.invalidArgument) { try await client.transact(then: [.increment("")]) }
+            await expect(.invalidArgument) { try await client.increment("new", ttl: .zero) }
+            let entries = try await client.list(.prefix("")).entries
+            #expect(entries.map(\.value) == ["5", "\(Int64.max)"])
+            #expect(entries.map(\.lease) == [lease, nil])
+        }
+    }
+
     @Test("Ranges select keys by prefix, span and revision")
     func ranges() async throws {
         try await Cluster.run { _, client in

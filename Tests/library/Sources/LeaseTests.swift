@@ -88,6 +88,47 @@ extension Library {
         }
     }
 
+    @Test("An observer finds the oldest key while others leave, return and change")
+    func observer() async throws {
+        try await Cluster.run { _, client in
+            for name in ["c", "b", "a"] { try await client.set("office/\(name)", to: Value(name)) }
+            let leaders = client.holders(of: "office").makeAsyncIterator()
+            #expect(try await leaders.next()??.value == "c")
+            try await client.delete("office/b")
+            for _ in 0..<5 {
+                try await client.set("office/d", to: "d")
+                try await client.delete("office/d")
+            }
+            try await client.set("office/b", to: "b again")
+            try await client.set("office/a", to: "a changed")
+            let steps: [(Transaction.Operation, Value?)] = [
+                (.set("office/c", to: "c changed"), "c changed"), (.delete("office/c"), "a changed"), (.delete("office/a"), "b again"),
+                (.delete("office/b"), nil),
+            ]
+            for (step, leader) in steps {
+                try await client.transact(then: [step])
+                #expect(try await leaders.next()??.value == leader)
+            }
+        }
+    }
+
+    @Test("A holder learns of a deletion that was compacted before its watch saw it")
+    func compactedHolder() async throws {
+        try await Cluster.run { cluster, direct in
+            try await cluster.relayed(detour: true) { relay, client in
+                await expect(.lost) {
+                    try await client.withLock("door", ttl: .seconds(600)) { lock in
+                        relay.loseAnswers()
+                        try await direct.set("other", to: "1")
+                        try await direct.delete(lock.key)
+                        try await cluster.command("compact \(try await direct.set("other", to: "2"))")
+                        try await waitForCancellation()
+                    }
+                }
+            }
+        }
+    }
+
     @Test("A holder that never yields reads that its time to live has passed, and its next write is not sent")
     func busyHolder() async throws {
         try await Cluster.run { cluster, client in

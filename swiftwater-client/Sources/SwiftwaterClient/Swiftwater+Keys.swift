@@ -60,6 +60,19 @@ extension Swiftwater {
         Int(clamping: try await write(RPC.append, Transaction.Operation.append(bytes: bytes, to: key).proto.append).length)
     }
 
+    /// Adds to a counter, and returns the sum. A counter is a signed 64-bit integer in decimal text, and a missing key counts as 0.
+    ///
+    /// Throws ``SwiftwaterError/Code/failedPrecondition`` for any other value, and for a sum beyond 64 bits.
+    ///
+    /// - Parameters:
+    ///   - key: The counter.
+    ///   - amount: May be negative, or 0.
+    ///   - ttl: If this call creates the key, the key expires after this time. An existing key keeps its lease, or its lack of one.
+    @discardableResult
+    public func increment(_ key: Key, by amount: Int64 = 1, ttl: Duration? = nil) async throws -> Int64 {
+        try await write(RPC.increment, Transaction.Operation.increment(key, by: amount, ttl: ttl).proto.increment).value
+    }
+
     /// Deletes a key, and returns its value; nil for a missing key. A transaction can delete a whole range.
     @discardableResult
     public func delete(_ key: Key) async throws -> Value? {

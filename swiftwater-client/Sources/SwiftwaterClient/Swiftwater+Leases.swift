@@ -102,7 +102,7 @@ extension Swiftwater {
     }
 
     /// Revokes in a task of its own, because the caller may be cancelled. After `ttl` the lease ends by itself.
-    private func release(_ lease: Lease, _ ttl: Duration) async {
+    func release(_ lease: Lease, _ ttl: Duration) async {
         do {
             try await Task { try await revoke(lease, within: min(ttl, options.timeout)) }.value
         } catch {

@@ -1,4 +1,5 @@
 #if NIO
+import SwiftwaterProtobuf
 import Synchronization
 
 /// A lock that the caller holds.
@@ -22,7 +23,6 @@ public struct HeldLock: Sendable, Hashable {
     }
 }
 
-// The protocol of `swiftwater lock` and of etcd's clients: each waiter has a leased key under "NAME/", and the oldest key holds.
 extension Swiftwater {
     /// Waits for a lock, runs `body`, and releases the lock. Waiters get their turn in order of arrival.
     ///
@@ -39,40 +39,63 @@ extension Swiftwater {
         _ name: String, value: Value = "", ttl: Duration = .seconds(10), _ body: @escaping @Sendable (HeldLock) async throws -> Result
     ) async throws -> Result {
         guard !name.isEmpty else { throw SwiftwaterError(.invalidArgument, "a lock needs a name") }
-        let stage = Mutex(LockStage.joining)
+        let contender = Contender()
         while true {
             do {
-                return try await withPlace(in: name, value: value, ttl: ttl) { lock in
-                    stage.withLock { $0 = .waiting }
-                    try await self.waitForTurn(of: lock, in: .prefix("\(name)/"))
+                return try await holdLease(ttl: ttl) { [self] lease, holder in
+                    // The key of a lease that was lost in an outage may still be in the queue.
+                    if let lost = contender.replaceLease(with: lease) { await release(lost, ttl) }
+                    let request = ProtoLockRequest.with {
+                        $0.name = Key(name).data
+                        $0.lease = lease.id
+                        $0.value = value.proto
+                    }
+                    let turn = try await waitForTurn(request, as: contender)
                     try LeaseHolder.checkCancellation()
-                    stage.withLock { $0 = .entered }
-                    return try await body(lock)
+                    contender.stage = .entered
+                    let lock = HeldLock(key: Key(turn.key), token: turn.token, holder: holder)
+                    @Sendable func watchOwnKey() async throws {
+                        try await waitForDeletion(of: lock, after: turn.revision, in: ClusterID(turn.clusterID))
+                        holder.markLost()
+                        throw lock.loss
+                    }
+                    let result = try await supervised(by: [watchOwnKey]) { try await body(lock) }
+                    try await release(lock, within: min(ttl, options.timeout))
+                    return result
                 }
-            } catch let error as SwiftwaterError where stage.withLock({ $0.joinsAgain(after: error.code) }) {
-                try await Task.sleep(for: .milliseconds(Int.random(in: 100...300)))
+            } catch let error as SwiftwaterError where contender.stage.joinsAgain(after: error.code) {
+                try await pauseBeforeRepeat()
             }
         }
     }
 
-    /// Runs `body` for as long as the caller has a key in the lock's queue.
-    private func withPlace<Result: Sendable>(
-        in name: String, value: Value, ttl: Duration, _ body: @escaping @Sendable (HeldLock) async throws -> Result
-    ) async throws -> Result {
-        try await holdLease(ttl: ttl) { [self] lease, holder in
-            let key: Key = "\(name)/\(String(lease.id, radix: 16))"
-            guard let token = try await set(key, to: value, expires: .with(lease), if: .absent(.key(key))) else {
-                throw SwiftwaterError(.failedPrecondition, "the key \(key) exists already")
+    /// Returns the response that grants the lock. Each repeat has the same lease, and so keeps the place in the queue.
+    private func waitForTurn(_ request: ProtoLockRequest, as contender: Contender) async throws -> ProtoLockResponse {
+        let latest = Mutex(ProtoLockResponse())
+        while true {
+            do {
+                try await retrying(Retry(options)) { attempt in
+                    try await attempt.stream(RPC.lock, request) { response in
+                        contender.stage = .waiting
+                        latest.withLock { $0 = response }
+                        let key = Key(response.blockingKey)
+                        if !key.data.isEmpty, contender.isNewObstacle(key) { self.telemetry.warn(response.obstacle, ["key": "\(key)"]) }
+                    }
+                }
+            } catch let error as SwiftwaterError where contender.stage.outlasts(error.code) {}
+            if let turn = latest.withLock({ $0.held ? $0 : nil }) { return turn }
+            try await pauseBeforeRepeat()
+        }
+    }
+
+    private func waitForDeletion(of lock: HeldLock, after revision: Revision, in cluster: ClusterID) async throws {
+        do {
+            for try await batch in changeBatches(of: .key(lock.key), after: revision, in: cluster) {
+                if batch.contains(where: { $0.entry == nil }) { return }
             }
-            let lock = HeldLock(key: key, token: token, holder: holder)
-            @Sendable func watchOwnKey() async throws {
-                try await self.waitForDeletion(of: key, created: token)
-                holder.markLost()
-                throw lock.loss
-            }
-            let result = try await supervised(by: [watchOwnKey]) { try await body(lock) }
-            try await release(lock, within: min(ttl, options.timeout))
-            return result
+        } catch let error as SwiftwaterError where error.code == .outOfRange {
+            // The history is gone, so only the key itself shows whether the lock is still held.
+            for try await listing in follow(.key(lock.key)) where listing.entries.first?.created != lock.token { return }
         }
     }
 
@@ -88,36 +111,21 @@ extension Swiftwater {
         case .failure(let error): throw SwiftwaterError(.lost, "could not confirm that \(lock.key) held the lock to the end (\(error))")
         }
     }
+}
 
-    /// Streams the holder of a lock, or the leader of an election: first the present one, then each change. Nil means none.
-    public func holders(of name: String) -> Feed<Entry?> {
-        Feed { send in
-            var last: Entry?? = .none
-            for try await queue in self.listings(of: .prefix("\(name)/")) {
-                let holder = queue.entries.min { $0.created < $1.created }
-                if last != .some(holder) { await send([holder]) }
-                last = .some(holder)
-            }
-        }
+/// The state of one call of `withLock`, across its leases.
+private final class Contender: Sendable {
+    private let state = Mutex<(stage: LockStage, lease: Lease?, obstacles: Set<Key>)>((.joining, nil, []))
+
+    var stage: LockStage {
+        get { state.withLock { $0.stage } }
+        set { state.withLock { $0.stage = newValue } }
     }
 
-    /// Watches only the predecessor, so that a release wakes one waiter.
-    private func waitForTurn(of lock: HeldLock, in range: KeyRange) async throws {
-        var reported: Set<Key> = []
-        while true {
-            let queue = try await persisting { try await list(range) }.entries.sorted { $0.created < $1.created }
-            guard let place = queue.firstIndex(where: { $0.key == lock.key && $0.created == lock.token }) else { throw lock.loss }
-            guard place > 0 else { return }
-            if let plain = queue[..<place].first(where: { $0.lease == nil }), reported.insert(plain.key).inserted {
-                telemetry.warn("a key without a lease blocks the lock; delete the key, or rename the lock", ["key": "\(plain.key)"])
-            }
-            try await waitForDeletion(of: queue[place - 1].key, created: queue[place - 1].created)
-        }
-    }
+    /// Returns the previous lease.
+    func replaceLease(with lease: Lease) -> Lease? { state.withLock { exchange(&$0.lease, with: lease) } }
 
-    private func waitForDeletion(of key: Key, created: Revision) async throws {
-        for try await listing in follow(.key(key)) where listing.entries.first?.created != created { return }
-    }
+    func isNewObstacle(_ key: Key) -> Bool { state.withLock { $0.obstacles.insert(key).inserted } }
 }
 
 /// The furthest that a call of `withLock` has come.
@@ -125,13 +133,9 @@ private enum LockStage {
     case joining, waiting, entered
 
     /// Joining for the first time is a call with a timeout. A waiter outlasts any outage.
-    func joinsAgain(after code: SwiftwaterError.Code) -> Bool {
-        switch self {
-        case .joining: code == .lost
-        case .waiting: [.lost, .notFound, .unavailable, .outcomeUnknown, .resourceExhausted].contains(code)
-        case .entered: false
-        }
-    }
+    func outlasts(_ code: SwiftwaterError.Code) -> Bool { self == .waiting && [.unavailable, .resourceExhausted].contains(code) }
+
+    func joinsAgain(after code: SwiftwaterError.Code) -> Bool { outlasts(code) || self != .entered && [.lost, .notFound].contains(code) }
 }
 
 extension HeldLock {

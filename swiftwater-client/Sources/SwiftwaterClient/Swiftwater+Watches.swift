@@ -26,19 +26,11 @@ extension Swiftwater {
     /// The feed may skip intermediate states: it keeps reading while the loop is busy, and each turn gets the newest state. It outlives
     /// compaction and a replaced store, by reading the range again.
     public func follow(_ range: KeyRange) -> Feed<Listing> {
-        Feed(keepsOnlyNewest: true, produce: listings(of: range).produce)
-    }
-
-    /// Like ``follow(_:)``, but a slow loop makes the member wait.
-    func listings(of range: KeyRange) -> Feed<Listing> {
-        Feed { send in
-            try await persisting(through: [.unavailable, .resourceExhausted, .outOfRange]) {
-                var listing = try await self.list(range)
+        Feed(keepsOnlyNewest: true) { send in
+            try await self.track(range) { first, batches in
+                var listing = first
                 var entries = Dictionary(listing.entries.map { ($0.key, $0) }, uniquingKeysWith: { $1 })
                 await send([listing])
-                let batches = Feed<[Change]> { [listing] send in
-                    try await self.watch(range, from: listing.revision + 1, in: listing.cluster, withPrevious: false) { await send([$0]) }
-                }
                 for try await batch in batches {
                     for change in batch {
                         entries[change.key] = change.entry
@@ -49,6 +41,18 @@ extension Swiftwater {
                 }
             }
         }
+    }
+
+    /// Gives `body` a listing and the changes that follow it. Starts again after compaction, and in a replaced store.
+    func track(_ range: KeyRange, _ body: (Listing, Feed<[Change]>) async throws -> Void) async throws {
+        try await persisting(through: [.unavailable, .resourceExhausted, .outOfRange]) {
+            let listing = try await list(range)
+            try await body(listing, changeBatches(of: range, after: listing.revision, in: listing.cluster))
+        }
+    }
+
+    func changeBatches(of range: KeyRange, after revision: Revision, in cluster: ClusterID) -> Feed<[Change]> {
+        Feed { send in try await self.watch(range, from: revision + 1, in: cluster, withPrevious: false) { await send([$0]) } }
     }
 
     private func watch(

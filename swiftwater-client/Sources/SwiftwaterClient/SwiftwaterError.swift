@@ -26,7 +26,7 @@ public struct SwiftwaterError: Error, Hashable, CustomStringConvertible {
         case unauthenticated
         /// No role of the user allows the request.
         case permissionDenied
-        /// The member and this library do not understand each other.
+        /// The member and this library do not understand each other, as when the servers are older than the library.
         case incompatible
     }
 

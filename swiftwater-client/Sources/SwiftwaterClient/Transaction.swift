@@ -24,6 +24,7 @@ public struct Transaction: Sendable, Hashable {
         case got([Entry])
         case set
         case appended(length: Int)
+        case incremented(to: Int64)
         case deleted(count: Int)
         case transacted(Transaction)
     }
@@ -43,6 +44,7 @@ public struct Transaction: Sendable, Hashable {
             case .range(let range): .got(range.entries.map(Entry.init))
             case .set: .set
             case .append(let append): .appended(length: Int(clamping: append.length))
+            case .increment(let increment): .incremented(to: increment.value)
             case .deleteRange(let range): .deleted(count: Int(clamping: range.deleted))
             case .transact(let inner): .transacted(try Transaction(inner))
             default: throw SwiftwaterError(.outcomeUnknown, "the member sent the result of an operation that was not requested")
@@ -109,6 +111,15 @@ public struct Transaction: Sendable, Hashable {
             Self(writes: true) {
                 $0.append.key = key.data
                 $0.append.suffix = .init(bytes)
+            }
+        }
+
+        /// Adds to a counter, as ``Swiftwater/increment(_:by:ttl:)`` does.
+        public static func increment(_ key: Key, by amount: Int64 = 1, ttl: Duration? = nil) -> Self {
+            Self(writes: true) {
+                $0.increment.key = key.data
+                $0.increment.by = amount
+                $0.increment.ttlMs = ttl?.asTimeToLive ?? 0
             }
         }
 

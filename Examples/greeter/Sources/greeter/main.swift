@@ -13,11 +13,7 @@ let router = Router()
 router.post("visits/:name") { _, context in
     let name = try context.parameters.require("name")
     // Counts once, even when the leader dies before it answers.
-    let number = try await client.atomically { tx in
-        let number = (try await tx.get("greeter/visits")?.string.flatMap { Int($0) } ?? 0) + 1
-        try tx.set("greeter/visits", to: "\(number)")
-        return number
-    }
+    let number = try await client.increment("greeter/visits")
     return "\(config.string(forKey: "greeting", default: "Hello")), \(name)! You are visitor \(number).\n"
 }
 

@@ -16,7 +16,11 @@ final class Attempt: Sendable {
         var timedOut: Bool { status.code == .deadlineExceeded }
         var isNotApplied: Bool { !wasSent || hasTrailer("swiftwater-not-applied") }
         var isSessionExpired: Bool { hasTrailer("swiftwater-session-expired") }
-        var reason: String { status.cause.map { "\(status.message) (\($0))" } ?? status.message }
+        var isUnknownCall: Bool { status.code == .unimplemented }
+        var reason: String {
+            if isUnknownCall { return "the member does not know this call; upgrade the servers to 0.6.0 or later (\(status.message))" }
+            return status.cause.map { "\(status.message) (\($0))" } ?? status.message
+        }
         var isRateLimited: Bool { hasReason("rateLimited") }
         var isOverload: Bool { ["rateLimited", "tooManyWaiting", "atLimit", "tooManySignIns"].contains(where: hasReason) }
         /// One side rejected the other's certificate, or the member does not speak TLS. Only the TLS library's message shows that.
@@ -30,7 +34,7 @@ final class Attempt: Sendable {
 
     /// Above the largest answer, 16 MiB: refusing an answer would hide that a write was applied.
     private static let messageLimit = 32 << 20
-    /// A member speaks on a watch every ten seconds.
+    /// A member speaks on a watch, and to a lock's waiter, every ten seconds.
     private static let streamSilence = Duration.seconds(30)
 
     let start = Instant.now
@@ -62,6 +66,21 @@ final class Attempt: Sendable {
             return answer
         } catch {
             throw failure(error)
+        }
+    }
+
+    /// A member of 0.5.0 refuses an increment in a transaction as an invalid argument. An increment without a key changes nothing,
+    /// and shows whether the member knows the operation.
+    func write<Request: WriteRequest, Response>(_ method: RPC.Method<Request, Response>, _ request: Request) async throws -> Response {
+        do {
+            return try await unary(method, request)
+        } catch let refusal as Failure where refusal.code == .invalidArgument && request.containsIncrement {
+            do {
+                _ = try await unary(RPC.increment, .init())
+            } catch let probe as Failure {
+                if probe.isUnknownCall { throw probe }
+            }
+            throw refusal
         }
     }
 

@@ -4,7 +4,9 @@ import GRPCCore
 /// The store in which a revision counts. A store that is wiped, restored or rebuilt gets another ID, and reuses revisions.
 struct ClusterID: Sendable {
     /// 0 until the first response.
-    private(set) var value: UInt64 = 0
+    private(set) var value: UInt64
+
+    init(_ value: UInt64 = 0) { self.value = value }
 
     func conflicts(with other: UInt64) -> Bool { value != 0 && value != other }
 

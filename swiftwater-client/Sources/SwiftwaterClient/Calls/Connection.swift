@@ -13,6 +13,7 @@ final class Connection: Sendable {
         let hasDisconnected = Atomic(false)
         /// The address that the connection tries first, if the endpoint is a name.
         let address: Mutex<String?>
+        let addressCount = Atomic(1)
 
         init(address: String?) { self.address = Mutex(address) }
     }
@@ -73,6 +74,7 @@ private struct RotatingResolver: NameResolverFactory {
                 addresses = addresses.filter { "\($0)" > previousAddress } + addresses.filter { "\($0)" <= previousAddress }
             }
             state.address.withLock { $0 = addresses.first?.description }
+            state.addressCount.store(Set(addresses).count, ordering: .relaxed)
             return NameResolutionResult(endpoints: [Endpoint(addresses: addresses)], serviceConfig: nil)
         }
         resolver.names = RPCAsyncSequence(wrapping: rotated)

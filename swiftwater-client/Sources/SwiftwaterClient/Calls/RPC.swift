@@ -18,6 +18,7 @@ enum RPC {
     static let strlen = Method<ProtoStrlenRequest, ProtoStrlenResponse>("KV", "Strlen")
     static let delete = Method<ProtoDeleteRequest, ProtoDeleteResponse>("KV", "Delete")
     static let append = Method<ProtoAppendRequest, ProtoAppendResponse>("KV", "Append")
+    static let increment = Method<ProtoIncrementRequest, ProtoIncrementResponse>("KV", "Increment")
     static let range = Method<ProtoRangeRequest, ProtoRangeResponse>("KV", "Range")
     static let transact = Method<ProtoTransactRequest, ProtoTransactResponse>("KV", "Transact")
     static let watch = Method<ProtoWatchRequest, ProtoWatchResponse>("KV", "Watch")
@@ -25,6 +26,7 @@ enum RPC {
     static let keepAlive = Method<ProtoLeaseKeepAliveRequest, ProtoLeaseKeepAliveResponse>("Lease", "KeepAlive")
     static let revoke = Method<ProtoLeaseRevokeRequest, ProtoLeaseRevokeResponse>("Lease", "Revoke")
     static let timeToLive = Method<ProtoLeaseTimeToLiveRequest, ProtoLeaseTimeToLiveResponse>("Lease", "TimeToLive")
+    static let lock = Method<ProtoLockRequest, ProtoLockResponse>("Lease", "Lock")
     static let openSession = Method<ProtoOpenSessionRequest, ProtoOpenSessionResponse>("Cluster", "OpenSession")
     static let signIn = Method<ProtoSignInRequest, ProtoSignInResponse>("Auth", "SignIn")
 }
@@ -32,10 +34,28 @@ enum RPC {
 /// A request that a session applies once.
 protocol WriteRequest: Message {
     var requestID: ProtoRequestId { get set }
+    /// Whether this is a transaction with an increment, at any depth.
+    var containsIncrement: Bool { get }
+}
+
+extension WriteRequest {
+    var containsIncrement: Bool { false }
 }
 
 extension ProtoSetRequest: WriteRequest {}
 extension ProtoDeleteRequest: WriteRequest {}
 extension ProtoAppendRequest: WriteRequest {}
-extension ProtoTransactRequest: WriteRequest {}
+extension ProtoIncrementRequest: WriteRequest {}
+
+extension ProtoTransactRequest: WriteRequest {
+    var containsIncrement: Bool {
+        (operations + otherwise).contains {
+            switch $0.request {
+            case .increment: true
+            case .transact(let inner): inner.containsIncrement
+            default: false
+            }
+        }
+    }
+}
 #endif

@@ -34,6 +34,8 @@ struct Retry {
             return .sameMember
         case .resourceExhausted where failure.isOverload || isInDoubt || failure.madeProgress:
             return .nextMember
+        case .incompatible where failure.isUnknownCall:
+            return .nextMember
         case .unauthenticated where !hasSignedInAgain:
             guard case .named = options.user else { break }
             hasSignedInAgain = true
@@ -70,8 +72,10 @@ func persisting<Result>(
         do {
             return try await work()
         } catch let error as SwiftwaterError where codes.contains(error.code) && !error.isPermanent {
-            try await Task.sleep(for: .milliseconds(Int.random(in: 100...300)))
+            try await pauseBeforeRepeat()
         }
     }
 }
+
+func pauseBeforeRepeat() async throws { try await Task.sleep(for: .milliseconds(Int.random(in: 100...300))) }
 #endif

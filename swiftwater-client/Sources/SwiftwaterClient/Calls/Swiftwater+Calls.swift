@@ -30,7 +30,7 @@ extension Swiftwater {
                 request.requestID = try await current.begin(until: retry.deadline)
                 defer { current.end(request.requestID) }
                 do {
-                    return try await retrying(retry) { try await $0.unary(method, request) }
+                    return try await retrying(retry) { try await $0.write(method, request) }
                 } catch is Retry.SessionExpired {
                     session.discard { $0 === current }
                 }
@@ -53,6 +53,7 @@ extension Swiftwater {
         var reasons = [String?](repeating: nil, count: members.count)
         var overload: SwiftwaterError?
         var rejectedByTLS: Set<Int> = []
+        var outdated = OutdatedMembers(endpoints: members.count)
         while true {
             try checkInterruption()
             let bearer = try await bearerToken(for: retry)
@@ -73,7 +74,8 @@ extension Swiftwater {
                     try checkInterruption()
                     telemetry.failed(members[place], reason: failure.reason)
                     if reasons[place] == nil || !failure.timedOut { reasons[place] = "\(members[place].endpoint): \(failure.reason)" }
-                    if failure.code == .unavailable { members[place].replace(attempt.connection) }
+                    if failure.code == .unavailable || failure.isUnknownCall { members[place].replace(attempt.connection) }
+                    try outdated.record(failure, at: place, on: attempt.connection)
                     if failure.isTLSRejection { rejectedByTLS.insert(place) }
                     if rejectedByTLS.count == members.count { try checkTLSHasWorked(reasons.compactMap { $0 }) }
                     let next = (place + 1) % members.count
@@ -126,6 +128,24 @@ extension Swiftwater {
                 }
             }
         }
+    }
+}
+
+/// The members that did not know a call. An endpoint that is a name may stand for several members.
+private struct OutdatedMembers {
+    let endpoints: Int
+    private var addresses: [Int: Set<String?>] = [:]
+    private var exhausted: Set<Int> = []
+
+    init(endpoints: Int) { self.endpoints = endpoints }
+
+    /// Throws when every address of every endpoint has said so.
+    mutating func record(_ failure: Attempt.Failure, at place: Int, on connection: Connection) throws {
+        exhausted.remove(place)
+        guard failure.isUnknownCall else { return }
+        addresses[place, default: []].insert(connection.state.address.withLock { $0 })
+        if addresses[place, default: []].count >= connection.state.addressCount.load(ordering: .relaxed) { exhausted.insert(place) }
+        if exhausted.count == endpoints { throw SwiftwaterError(.incompatible, failure.reason) }
     }
 }
 #endif

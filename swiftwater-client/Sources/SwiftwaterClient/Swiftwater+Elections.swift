@@ -1,0 +1,47 @@
+#if NIO
+extension Swiftwater {
+    /// Streams the holder of a lock, or the leader of an election: first the present one, then each change. Nil means none.
+    public func holders(of name: String) -> Feed<Entry?> {
+        Feed { send in
+            var last: Entry?? = .none
+            func report(_ holder: Entry?) async {
+                if last != .some(holder) { await send([holder]) }
+                last = .some(holder)
+            }
+            try await self.track(.prefix("\(name)/")) { listing, batches in
+                var queue = LockQueue(listing.entries)
+                await report(queue.holder)
+                for try await batch in batches {
+                    queue.apply(batch)
+                    await report(queue.holder)
+                }
+            }
+        }
+    }
+}
+
+/// The keys under a lock's name. The oldest one holds the lock. A change takes constant time on average.
+private struct LockQueue {
+    private var entries: [Key: Entry]
+    /// The keys by age. Deleted keys stay until they are first, or the majority.
+    private var arrivals: ArraySlice<Entry>
+
+    init(_ listed: [Entry]) {
+        entries = Dictionary(listed.map { ($0.key, $0) }, uniquingKeysWith: { $1 })
+        arrivals = listed.sorted(by: Self.isOlder)[...]
+    }
+
+    var holder: Entry? { arrivals.first.flatMap { entries[$0.key] } }
+
+    mutating func apply(_ changes: [Change]) {
+        for change in changes { entries[change.key] = change.entry }
+        arrivals += changes.compactMap(\.entry).filter { $0.created == $0.revision }.sorted(by: Self.isOlder)
+        while let first = arrivals.first, !exists(first) { arrivals.removeFirst() }
+        if arrivals.count > 2 * entries.count { arrivals = arrivals.filter(exists)[...] }
+    }
+
+    private func exists(_ arrival: Entry) -> Bool { entries[arrival.key]?.created == arrival.created }
+
+    private static func isOlder(_ left: Entry, _ right: Entry) -> Bool { (left.created, left.key) < (right.created, right.key) }
+}
+#endif
