@@ -64,6 +64,12 @@ struct ErrorReasonTests {
         (.tooFewConnected, .unavailable, "unhealthy cluster"),
     ]
 
+    private static let nativeOnly: [Failure] = [
+        .needsFinalizing("increment"),
+        OperationFailure(operation: 0, reason: .notCounter("k")).refusal(inTransaction: false),
+        OperationFailure(operation: 0, reason: .counterOutOfBounds("k")).refusal(inTransaction: false),
+    ]
+
     private static let all = known.map(\.failure) + membership.map(\.failure)
 
     /// The failure as a follower decodes it from its leader's response, after `edit` has changed the bytes.
@@ -92,7 +98,15 @@ struct ErrorReasonTests {
         #expect(Ledger.Account.allCases.allSatisfy { httpStatus(Ledger().refusal($0)) == 429 })
         // A member that has no node yet refuses calls before any API sees them.
         let others: Set<ErrorReason> = [.connectionRefused, .overPrefixQuota, .starting, .repairing]
-        #expect(Set(ErrorReason.allCases).subtracting(Self.all.map(\.reason)) == others)
+        #expect(Set(ErrorReason.allCases).subtracting((Self.all + Self.nativeOnly).map(\.reason)) == others)
+    }
+
+    @Test("A refusal that etcd does not have keeps its reason and its words")
+    func nativeRefusals() throws {
+        for failure in Self.nativeOnly {
+            #expect(try forwarded(failure) == failure && httpStatus(reworded(failure)) == 409)
+            #expect(Status(etcd: failure) == Status(.failedPrecondition, failure.message))
+        }
     }
 
     @Test("A write or a change of members that cannot finish has the error that etcd gives in its place")
@@ -116,7 +130,7 @@ struct ErrorReasonTests {
     /// The rules are in `unaryClientInterceptor` and `isSafeRetryMutableRPC` of etcd's Go client.
     @Test("No failure makes etcd's Go client repeat a write that may have been applied", arguments: ErrorReason.allCases)
     func writesInDoubt(reason: ErrorReason) {
-        let ownWords: Set<ErrorReason> = [.other, .atLimit, .overPrefixQuota, .starting, .repairing]
+        let ownWords = Set([.other, .atLimit, .overPrefixQuota, .starting, .repairing] + Self.nativeOnly.map(\.reason))
         for code in (0...16).compactMap(Failure.Code.init(rawValue:)) {
             let status = Status(etcd: Failure(code, "own words", notApplied: false, reason: reason))
             #expect(status.code != .deadlineExceeded && status.code != .cancelled && status != EtcdStatus.noConnection)
@@ -162,7 +176,8 @@ struct ErrorReasonTests {
             noLeader notLeader removed behind stopping unjudged tooManyWaiting atLimit rateLimited tooManySignIns diskFull noSpace \
             requestTooLarge tooManyOperations anonymous unknownCaller denied wrongPassword authIsOff noRootUser noRootRole needsRoot \
             emptyUser userExists userMissing emptyRole roleExists roleMissing roleNotGranted emptyRange permissionNotGranted \
-            memberMissing peerURLTaken notLearner learnerBehind tooManyLearners tooFewStarted tooFewConnected
+            memberMissing peerURLTaken notLearner learnerBehind tooManyLearners tooFewStarted tooFewConnected \
+            notFinalized notCounter counterOutOfBounds
             """
         #expect(released.split(separator: " ").filter { ErrorReason(rawValue: String($0)) == nil } == [])
     }

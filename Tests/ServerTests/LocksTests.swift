@@ -98,7 +98,8 @@ import Wire
         rig.grant(1, 2)
         let calls = [acquireNatively(rig, "lock/inner", lease: 1), acquireNatively(rig, lease: 2)]
         for _ in 0..<2_200 { rig.step() }
-        #expect(calls[1].fake.messages == ["waits 3 lock/inner/1", "waits 3 lock/inner/1"])
+        // At once, and after five and ten seconds.
+        #expect(calls[1].fake.messages == Array(repeating: "waits 3 lock/inner/1", count: 3))
         release(rig, "lock/2")
         for _ in 0..<2_200 { rig.step() }
         #expect(calls[1].fake.status?.code == .notFound && rig.store.queueIndexes.isEmpty)

@@ -42,7 +42,7 @@ struct CompletionTests {
             ("get --consistency le", "get --consistency lease "), ("keys --consistency l", "lease linearizable local"),
             ("get --consistency lease gre", "get --consistency lease greeting "),
             ("set k v --if-a", "set k v --if-absent "), ("if re", "if revision "), ("if absent gre", "if absent greeting "),
-            ("STAT", "status "), ("GET gre", "GET greeting "), ("get GRE", ""), ("transaction i", "transaction if "),
+            ("STAT", "status "), ("GET gre", "GET greeting "), ("get GRE", ""), ("transaction i", "if increment"),
             ("lease", "lease leases"), ("lease k", "lease keep-alive "),
         ])
     func finishes(typed: String, expected: String) { #expect(line(typed) == expected) }

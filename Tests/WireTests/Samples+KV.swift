@@ -114,6 +114,24 @@ extension Random {
         ) { try decoding($0, codec.decodeWatch) == request }
     }
 
+    /// No program here asks for progress, so the client's side is written and read by hand.
+    mutating func progress(_ codec: Wire.Codec) -> [Sample] {
+        let key = key()
+        let isPrefix = bool()
+        let (after, revision, change, cluster) = (number(), number(), number(), number())
+        let request = Bytes(message: [.bytes(isPrefix ? 2 : 1, key)] + (after == 0 ? [] : [.number(4, after)]))
+        let response = codec.encodeProgress(revision: revision, lastChange: change, cluster: ClusterID(cluster))
+        let fields = ["revision": json(revision), "last_change": json(change), "cluster_id": json(cluster)]
+        return [
+            Sample("ProgressRequest", request, [isPrefix ? "prefix" : "key": json(key), "after_revision": json(after)]) {
+                try decoding($0, codec.decodeProgress) == (isPrefix ? .prefix(key) : .key(key), after)
+            },
+            Sample("ProgressResponse", response, fields) {
+                (try? ProtoFields(decoding: $0)).map { [1, 2, 3].map($0.number) } == [revision, change, cluster]
+            },
+        ]
+    }
+
     mutating func watchResponse(_ codec: Wire.Codec) -> Sample {
         let message = Wire.WatchMessage(
             revision: revision(), changes: (0..<below(5)).map { _ in change() }, compacted: bool() ? nil : max(1, revision()),
