@@ -45,6 +45,7 @@ ROWS = [
     Row("import --file shut.jsonl", SITUATIONS, effect=("get shut/a", "imported"), has_dry_run=True),
     Row("set new made", ROOM, effect=("get new", "made")),
     Row("append tail more", ROOM, effect=("get tail", "more")),
+    Row("increment hits --by 7", ROOM, says="^7$", effect=("get hits", "^7$")),
     Row("transaction 'set t1 x; set t2 y'", ROOM, effect=("exists t1 t2", "^2")),
     Row("del doomed", BOTH, effect=("keys doo", "!doomed")),
     Row("lease grant 777h", ONLY_ROOM, effect=("leases -w json", "2797200")),

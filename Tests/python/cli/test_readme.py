@@ -22,7 +22,7 @@ pytestmark = pytest.mark.suite(basic=True)
 PAGES = ["start/tutorial", "use/transactions", "use/watches", "use/history", "use/locks", "use/leases", "use/python", "use/export"]
 PYTHON_OUTPUT = {
     "../README": ["b'hello'\n"],
-    "use/transactions": ["95\n", "b'3'\n"],
+    "use/transactions": ["95\n", "", "b'4'\n"],
     "use/watches": ["b'jobs/2' b'mop'\nb'jobs/2' None\n"],
     "use/leases": ["b'10.0.0.8'\nNone\n"],
     "use/python": ["b'done'\n", "b'again'\n"],

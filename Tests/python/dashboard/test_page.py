@@ -86,7 +86,7 @@ def test_the_console_runs_each_command(page, members):
                 ("append", "c", "!", "OK, length"), ("del", "c", None, nasty + "!"), ("get", "c", None, "(nil)"),
                 ("set list", "l", "cat dog", "OK"),
                 ("append item", "l", "a mouse", "OK, 3 items"), ("get", "l", None, '["cat","dog","a mouse"]'),
-                ("increment", "n", None, "1"), ("increment", "n", "9007199254740992", "9007199254740993"),
+                ("increment", "n", "", "1"), ("increment", "n", "9007199254740992", "9007199254740993"),
                 ("append", "l", "x", "holds a list"),
                 ("keys", "l", None, "l"), ("request_log", None, None, "entries, below")]
     for command, key, value, _ in commands:

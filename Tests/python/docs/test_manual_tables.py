@@ -20,7 +20,7 @@ CONSTANTS = {
     "Quotas for prefixes": "PrefixQuota.mostRules",
     "Prefix of a quota": "PrefixQuota.mostPrefixBytes",
     "Transaction nesting": "Transaction.maxDepth",
-    "Lock name in etcd's API": "Locks.longestName",
+    "Name of a lock or election": "Locks.longestName",
     "Requests in flight": "ReplicaLimits.maxRequests",
     "Costly requests per queue": "SchedulerLimits.mostWaiting",
     "Calls per connection, excluding watches, keep-alives and lock waiters": "Options.maxConcurrentStreams",

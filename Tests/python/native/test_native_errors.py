@@ -195,7 +195,7 @@ def test_a_write_that_was_given_up_is_not_applied_late(member):
 
 
 def test_unknown_method_and_service(member):
-    for path in ("/swiftwater.v1.KV/Increment", "/swiftwater.v2.KV/Get", "/no.such.Service/Call", "/x"):
+    for path in ("/swiftwater.v1.KV/Multiply", "/swiftwater.v2.KV/Get", "/no.such.Service/Call", "/x"):
         fails(lambda path=path: member.raw(path, b""), StatusCode.UNIMPLEMENTED)
     equal(member.ping(), "PONG")
 
