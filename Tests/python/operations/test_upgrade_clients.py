@@ -149,11 +149,12 @@ def test_a_new_call_asks_for_an_upgrade_if_no_member_knows_it(me, cluster):
     for settings, kinds in ({"timeout": FOREVER}, ["Refused", "Error"]), (outage, ["Unavailable"]):
         client = me.connect(**settings)
         calls = [client.start("lock", name=me.name, ttl=TTL), *([] if me.name in NO_VIEWS else [start_sync(me, client)])]
+        # The command line reports the refusal of the members that answer, also beside one that is down.
+        expected = ["Refused"] if me.name == "cli" else kinds
         for call in start_increments(me, **settings):
-            # No counter works while any member is old, so the command line stops at the first.
-            assert "0.6.0" in call.fails(*["Refused"] if me.name == "cli" else kinds)
+            assert "0.6.0" in call.fails(*expected)
         for call in calls:
-            message = call.fails(*kinds)
+            message = call.fails(*expected)
             assert "upgrade" in message and "0.6.0" in message, message
     me.together(lambda: None)
     assert cluster.cli("keys") == "" and not cluster.json("lease", "list")["leases"]
