@@ -27,6 +27,10 @@ export class Dialer {
     return this.#connection?.isUsable ? this.#connection : undefined;
   }
 
+  get endpointCount(): number {
+    return new Set(this.endpoints.map(({ host, port }) => `${host} ${port}`)).size;
+  }
+
   noteSuccess(): void {
     this.#attempts = 0;
   }

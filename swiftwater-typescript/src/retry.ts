@@ -72,8 +72,8 @@ export class Retry {
     return within(promise, this.deadline - performance.now(), this.signal);
   }
 
-  /** Decides where the next attempt goes, or throws the error that ends the call. */
-  judge(failure: Failure): "stay" | "leave" {
+  /** Decides where the next attempt goes, or throws the error that ends the call. The client has so many `endpoints`. */
+  judge(failure: Failure, endpoints: number): "stay" | "leave" {
     const { address, code, message } = failure;
     this.#failures ??= new Map();
     const isRepeated = this.#failures.has(address);
@@ -88,7 +88,8 @@ export class Retry {
     if (BROKEN.includes(code)) return "leave";
     if (code === "TLS" || code === "NO_ROUTE") {
       const failsEverywhere = isRepeated && [...this.#failures.values()].every((each) => each.code === code);
-      if (!failsEverywhere) return "leave";
+      // Calls share the connection, so this one may have missed a newer member that is down.
+      if (!failsEverywhere || (code === "NO_ROUTE" && this.#failures.size < endpoints)) return "leave";
       if (code === "NO_ROUTE") throw new Refused(`${address}: ${message}`, "UNIMPLEMENTED");
       throw new Refused(`TLS with ${address} failed: ${message}; check ca, cert, key and the names in the certificate`, "UNAVAILABLE");
     }

@@ -116,7 +116,7 @@ export class Transport {
           const maySignIn: boolean = this.#login !== undefined && path !== SIGN_IN && !hasNewToken;
           hasNewToken = maySignIn && failure.code === "UNAUTHENTICATED";
           if (hasNewToken) this.#token.discard(token);
-          else if (retry.judge(failure) === "leave") connection?.retire();
+          else if (retry.judge(failure, this.#dialer.endpointCount) === "leave") connection?.retire();
           // The dialer pauses between connections, but other calls that succeed reset its pause.
           if (connection) await sleep(Math.min(backoff(failures), retry.deadline - performance.now()), retry.signal);
         }
