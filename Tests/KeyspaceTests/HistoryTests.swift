@@ -56,7 +56,8 @@ import Testing
 
     static func all(_ contents: KeyspaceContents, at revision: UInt64) -> [KeyEntry] {
         var entries: [KeyEntry] = []
-        contents.forEach(after: nil, at: revision) { _, then in
+        contents.forEach(after: nil, at: revision) { now in
+            let then = contents.record(at: revision, now)
             if let then { entries.append(KeyEntry(then)) }
             return true
         }

@@ -23,6 +23,7 @@ extension Sabotage {
         case .olderSnapshotInstalled, .longEntryUndoesSnapshot: 20
         case .snapshotDropsLog, .gapAfterRestart, .uncommittedReplayed: 21
         case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .logNotKept, .snapshotOutrun, .sharingNotInSnapshot: 22
+        case .deltaBaseBeyondVersion: 22
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: 23
         case .newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive: 23
         case .usersAreNoData, .forceKeepsID, .forcesAgain, .copyRuns: 23
@@ -242,6 +243,7 @@ extension Sabotage {
         case .lateEntriesOnTime: "a member that was down or cut off dates entries by when it applied them"
         case .watchersNotByClient: "a client gets one turn at the history for each of its watches"
         case .snapshotOutrun: "a leader neither slows writers nor keeps more log for a member that catches up from a snapshot"
+        case .deltaBaseBeyondVersion: "a snapshot expands a value of the history from a change that was made after it began"
         case .sharingNotInSnapshot: "a snapshot does not record which values the history shares with a mass deletion"
         case .heartbeatUnanswered: "a follower takes every heartbeat for the announcement of a commit, and does not answer it"
         case .logNotKept: "the log is cut behind a snapshot though a member that catches up still needs it"
@@ -389,7 +391,7 @@ extension Sabotage {
         case .lockWithoutKey, .lockSkipsQueue, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen:
             "Swiftwater itself"
         case .slowReaderKept, .stalledReaderSpared, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
-        case .snapshotOutrun, .sharingNotInSnapshot, .heartbeatUnanswered: "Swiftwater itself"
+        case .snapshotOutrun, .sharingNotInSnapshot, .deltaBaseBeyondVersion, .heartbeatUnanswered: "Swiftwater itself"
         case .quotasNotInSnapshot, .quotaOnlyBeforeLog, .lockIndexOutdated: "Swiftwater itself"
         case .noReservedShare, .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: "Swiftwater itself"
         }

@@ -95,6 +95,7 @@
     case logNotKept = "log-not-kept"
     case snapshotOutrun = "snapshot-outrun"
     case sharingNotInSnapshot = "sharing-not-in-snapshot"
+    case deltaBaseBeyondVersion = "delta-base-beyond-version"
     case answersNotInSnapshot = "answers-not-in-snapshot"
     case historyNotInSnapshot = "history-not-in-snapshot"
     case staleConfigurationInSnapshot = "stale-configuration-in-snapshot"

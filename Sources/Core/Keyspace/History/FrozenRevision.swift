@@ -107,7 +107,7 @@ public struct RevisionReader: Sendable, Equatable {
         guard now != nil || change.flags.contains(.existed),
             let key = slice.chunk.withKey(of: change, at: offset, { keys.contains($0) ? Bytes(copying: $0) : nil })
         else { return nil }
-        let before = withBefore ? change.record(slice.chunk.cell(of: change, at: offset)) : nil
+        let before = withBefore ? change.record(slice.chunk.cell(of: change, at: offset), successor: now?.value) : nil
         return KeyChange(key: key, revision: revision, now: now, before: before.map { KeyEntry($0) })
     }
 }

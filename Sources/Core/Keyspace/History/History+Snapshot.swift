@@ -16,6 +16,17 @@ extension History {
     struct Walk {
         var piece: Int
         var offset: Int?
+        /// The current keys and values that deltas need, by the position of the key's last change.
+        fileprivate var bases: [UInt64: Bytes] = [:]
+        /// Of `bases`, in the unit of `StoreSpace`.
+        fileprivate(set) var baseBytes = 0
+    }
+
+    /// An encoder passes each key before it lets go of it.
+    func keepIfBase(_ record: Record, in walk: inout Walk) {
+        guard isOn, change(at: record.last)?.flags.contains(.isDelta) == true else { return }
+        walk.bases[record.last] = record.cell
+        walk.baseBytes += record.quotaBytes
     }
 
     var start: Walk { Walk(piece: first) }
@@ -40,7 +51,8 @@ extension History {
             walk.offset = offset + change.size
             if walk.offset == piece.end {
                 release(piece: walk.piece)
-                walk = Walk(piece: walk.piece + 1)
+                walk.piece += 1
+                walk.offset = nil
             }
         }
         if change.flags.contains(.creates) {
@@ -53,12 +65,16 @@ extension History {
         writer.write(known > 0 ? Code.continuation : Code.change)
         if known > 0 { writer.writeVarint(UInt64(known)) }
         change.encode(flags: flags, into: &writer)
-        piece.chunk.withCell(of: change, at: offset) { cell in
+        func write(_ cell: UnsafeRawBufferPointer) {
             guard known > 0 else { return writer.write(cell) }
             let valueStart = Int(change.keyLength)
             writer.write(UnsafeRawBufferPointer(rebasing: cell[..<valueStart]))
             writer.write(UnsafeRawBufferPointer(rebasing: cell[(valueStart + known)...]))
         }
+        guard change.flags.contains(.isDelta) else { return piece.chunk.withCell(of: change, at: offset, write) }
+        let position = position(walk.piece, offset)
+        record(before: position) { walk.bases[$0] }?.cell.withUnsafeBytes(write)
+        if let base = walk.bases.removeValue(forKey: position) { walk.baseBytes -= base.count + StoreSpace.bytesPerRecord }
     }
 
     /// How many bytes of a large value the change before has, too.
@@ -98,7 +114,9 @@ extension History {
         // Before it was deleted the key was another one.
         let present = map?.record(for: key).flatMap { $0.created <= change.revision ? $0 : nil }
         change.previous = (takeTombstone(key) ?? present)?.last ?? 0
-        let before = known > 0 ? record(before: change.previous) : nil
+        // Only the last change of a key is a delta at this point.
+        guard self.change(at: change.previous)?.flags.contains(.isDelta) != true else { throw .tooLong(at: at) }
+        let before = known > 0 ? record(before: change.previous) { _ in nil } : nil
         guard before?.valueSize ?? 0 == known else { throw .tooLong(at: at) }
         if change.flags.contains(.isList) {
             let added: ItemList
@@ -106,7 +124,11 @@ extension History {
             guard added.count + Int(before?.length ?? 0) == Int(change.items) else { throw .tooLong(at: at) }
         }
         if let before { cell = before.cell.appending(cell[keyLength..<cell.count]) }
+        // A slice would keep the snapshot's chunk, with all the values that become deltas.
+        if before == nil, cell.count > PastChange.mostCopied { cell = cell.compacted() }
         guard let position = restore(change, cell) else { throw .tooLong(at: at) }
+        if case .data(let data)? = change.record(cell)?.value, before == nil { shorten(at: change.previous, against: data) }
+        if present?.modified == change.revision, case .data(let data)? = present?.value { shorten(at: position, against: data) }
         guard present != nil else { return setTombstone(key.compacted(), revision: change.revision, last: position) }
         var last = position
         _ = map?.edit(key, &last) { $0.lineage.last = $1 }

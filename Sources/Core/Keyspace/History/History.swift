@@ -59,6 +59,8 @@ struct History: Sendable {
     private(set) var droppedCost = 0
     /// While true, deleted values are held by reference however small they are.
     var sharesDeleted = false
+    /// A planted bug: a delta's base may be a change that this version does not have.
+    var followsLaterLinks = false
 
     /// For the head of a snapshot.
     var past: SnapshotHead.Past? {
@@ -122,18 +124,28 @@ extension History {
     /// Whether `revision` made the change at a position.
     func hasChange(_ position: UInt64, of revision: UInt64) -> Bool { change(at: position)?.revision == revision }
 
-    /// What a key was before the change at a position that is known; nil when it did not exist.
-    func record(before position: UInt64) -> Record? {
-        guard let (piece, offset) = place(of: position) else { return nil }
-        let chunk = pieces[piece].chunk
-        let change = chunk.change(at: offset)
-        return change.record(chunk.cell(of: change, at: offset))
+    /// Where the next change will stand.
+    var end: UInt64 { position(max(pieces.count - 1, 0), pieces.last?.end ?? 0) }
+    var endOfLastPiece: UInt64 { position(pieces.count, 0) }
+
+    func position(_ piece: Int, _ offset: Int) -> UInt64 { (firstNumber + UInt64(piece)) << 20 | UInt64(offset) }
+
+    /// See `HistoryChunk.cell`. Empty if the change is not known.
+    func heldCell(at position: UInt64) -> Bytes {
+        guard let (piece, offset) = place(of: position) else { return Bytes() }
+        return pieces[piece].chunk.cell(of: pieces[piece].chunk.change(at: offset), at: offset)
     }
 
-    /// What a key was at a revision before the change at `position`; nil when it did not exist.
-    func record(before position: UInt64, at revision: UInt64) -> Record? {
+    /// See `HistoryChunk.replaceHeld`.
+    func replaceCell(at position: UInt64, with cell: Bytes, isDelta: Bool) {
+        if let (piece, offset) = place(of: position) { pieces[piece].chunk.replaceHeld(at: offset, with: cell, isDelta: isDelta) }
+    }
+
+    /// The change that holds what a key was at a revision before its change at `position`; nil if the key did not exist.
+    func change(holding revision: UInt64, upTo position: UInt64) -> (change: PastChange, position: UInt64)? {
         let first = firstChange(upTo: position, after: revision)
-        return change(at: first).flatMap { $0.since > revision ? nil : record(before: first) }
+        guard let change = change(at: first), change.since <= revision, change.flags.contains(.existed) else { return nil }
+        return (change, first)
     }
 
     /// Walks back from a change after `revision` to the earliest one of its key that is after it too; 0 if `position` is not known.
@@ -158,12 +170,13 @@ extension History {
     /// Keeps what `key` was before `revision` changed it; gives back the position of the change, or 0 when nothing needs to point there.
     /// - Parameters:
     ///   - before: nil when there was no such key.
+    ///   - successor: the data that the key has now, if the old value may be held as a delta against it.
     ///   - deletes: there is none now.
     ///   - grownBy: how many bytes an append put behind the value; nil for another change.
     ///   - isOnly: the entry changes nothing else.
     mutating func add(
-        _ key: UnsafeRawBufferPointer, _ before: Before?, revision: UInt64, timeMs: UInt64, deletes: Bool = false,
-        grownBy: Int? = nil, isOnly: Bool = true
+        _ key: UnsafeRawBufferPointer, _ before: Before?, successor: UnsafeRawBufferPointer? = nil, revision: UInt64, timeMs: UInt64,
+        deletes: Bool = false, grownBy: Int? = nil, isOnly: Bool = true
     ) -> UInt64 {
         guard limits.bytes > 0 else {
             compacted = revision
@@ -185,7 +198,9 @@ extension History {
             change.flags.insert(.isHeld)
             let cell = before?.holding.pointee.cell ?? Bytes(copying: key)
             let cost = grownBy.map { $0 + (countsKeysOfAppends ? key.count : 0) } ?? cell.count
-            position = append(change, timeMs: timeMs, heldCost: cost) { $0.hold(cell, at: $1) }
+            let delta = successor.flatMap { Self.delta(of: cell, in: change, depth: depth(after: change.previous), against: $0) }
+            if delta != nil { change.flags.insert(.isDelta) }
+            position = append(change, timeMs: timeMs, heldCost: cost) { $0.hold(delta ?? cell, at: $1) }
         } else if let holding = before?.holding {
             position = append(change, timeMs: timeMs) { _, body in holding.pointee.cell.withUnsafeBytes { body.copyMemory(from: $0) } }
         } else {
@@ -199,6 +214,8 @@ extension History {
         }
         return change.flags.contains(.creates) ? 0 : position
     }
+
+    private func depth(after previous: UInt64) -> UInt8 { change(at: previous).map { $0.head.depth &+ 1 } ?? 0 }
 
     /// The key exists again: gives what was known of its deletion.
     mutating func takeTombstone(_ key: @autoclosure () -> Bytes) -> Record? { deleted.count > 0 ? deleted.remove(key()) : nil }

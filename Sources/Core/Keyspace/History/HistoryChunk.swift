@@ -53,7 +53,16 @@ final class HistoryChunk: @unchecked Sendable {
         target.storeBytes(of: HeldBytes(bytes), as: HeldBytes.self)
     }
 
-    /// Lends key and value of the change at `offset`.
+    /// Changes what a change holds. No other thread may have the chunk yet.
+    func replaceHeld(at offset: Int, with bytes: Bytes, isDelta: Bool) {
+        var change = change(at: offset)
+        change.flags = isDelta ? change.flags.union(.isDelta) : change.flags.subtracting(.isDelta)
+        start.storeBytes(of: change, toByteOffset: offset, as: PastChange.self)
+        start.load(fromByteOffset: offset + change.bodyOffset, as: HeldBytes.self).release()
+        start.storeBytes(of: HeldBytes(bytes), toByteOffset: offset + change.bodyOffset, as: HeldBytes.self)
+    }
+
+    /// Lends key and value, or key and delta, of the change at `offset`.
     func withCell<R>(of change: PastChange, at offset: Int, _ use: (UnsafeRawBufferPointer) -> R) -> R {
         let body = start + offset + change.bodyOffset
         guard change.flags.contains(.isHeld) else { return use(UnsafeRawBufferPointer(start: body, count: change.bodyLength)) }
@@ -69,7 +78,7 @@ final class HistoryChunk: @unchecked Sendable {
         withKey(of: PastChange(head(at: offset)), at: offset, use)
     }
 
-    /// Key and value of the change at `offset`.
+    /// Key and value, or key and delta, of the change at `offset`.
     func cell(of change: PastChange, at offset: Int) -> Bytes {
         let body = start + offset + change.bodyOffset
         return change.flags.contains(.isHeld)

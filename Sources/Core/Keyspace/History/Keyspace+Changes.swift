@@ -100,20 +100,17 @@ extension Keyspace {
             if change.flags.contains(.creates) {
                 contents.record(for: key, at: change.revision)
             } else if change.next != 0, change.next < contents.history.end {
-                contents.history.record(before: change.next)
+                contents.record(before: change.next, of: key)
             } else {
                 change.flags.contains(.deletes) ? nil : contents.map.record(for: key)
             }
         guard now != nil || change.flags.contains(.existed) else { return nil }
-        let before = withBefore ? contents.history.record(before: position) : nil
+        let before = withBefore ? change.record(contents.history.heldCell(at: position), successor: now.map { $0.value }) : nil
         return KeyChange(key: key, revision: change.revision, now: now.map { KeyEntry($0) }, before: before.map { KeyEntry($0) })
     }
 }
 
 extension History {
-    /// Where the next change will stand.
-    fileprivate var end: UInt64 { position(Swift.max(pieces.count - 1, 0), pieces.last?.end ?? 0) }
-
     /// Where the first change after `revision` stands, or will.
     fileprivate func place(after revision: UInt64) -> UInt64 {
         guard let low = pieceIndices(after: revision).first else { return end }
@@ -132,8 +129,6 @@ extension History {
             position += UInt64(change.size)
         }
     }
-
-    private func position(_ piece: Int, _ offset: Int) -> UInt64 { (firstNumber + UInt64(piece)) << 20 | UInt64(offset) }
 
     /// The change at `position` or, where its piece ends, the next one's first; nil at the end.
     fileprivate func nextChange(_ position: inout UInt64) -> PastChange? {

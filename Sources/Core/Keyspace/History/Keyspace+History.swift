@@ -25,8 +25,10 @@ extension OrderedMap {
         let grownBy = isOnly ? change.grownBy : nil
         let exists = edit(change.key, along: change.route, &history) { now, history in
             if !isOnly, history.hasChange(now.last, of: revision) { return }
-            now.lineage.last = change.withPrevious {
-                history.add($0, $1, revision: revision, timeMs: timeMs, grownBy: grownBy, isOnly: isOnly)
+            now.lineage.last = change.successor(in: now).withUnsafeBytes { successor in
+                change.withPrevious {
+                    history.add($0, $1, successor: successor, revision: revision, timeMs: timeMs, grownBy: grownBy, isOnly: isOnly)
+                }
             }
         }
         guard !exists, !history.hasChange(history.deleted.record(for: change.key)?.last ?? 0, of: revision) else { return }
@@ -35,6 +37,13 @@ extension OrderedMap {
 }
 
 extension Change {
+    /// The data against which a large old value may become a delta, or nothing. A value that shares its memory costs none.
+    fileprivate func successor(in now: Record) -> Bytes {
+        guard let previous, previous.cell.count > PastChange.mostCopied, !previous.cell.sharesMemory(with: now.cell) else { return Bytes() }
+        guard case .data(let data) = now.value else { return Bytes() }
+        return data
+    }
+
     fileprivate func withPrevious<R>(_ use: (_ key: UnsafeRawBufferPointer, History.Before?) -> R) -> R {
         key.withUnsafeBytes { key in
             guard let previous else { return use(key, nil) }
@@ -95,34 +104,37 @@ extension KeyspaceContents {
     }
 
     /// The same from what is known of the key now: its record, or its tombstone.
-    func record(at revision: UInt64, _ now: Record?) -> Record? {
+    /// Unless it `needsValue`, the record may lack its value.
+    func record(at revision: UInt64, _ now: Record?, needsValue: Bool = true) -> Record? {
         guard let now else { return nil }
         guard now.modified > revision else { return now.version == 0 ? nil : now }
-        return history.record(before: now.last, at: revision)
+        guard let (change, position) = history.change(holding: revision, upTo: now.last) else { return nil }
+        if !needsValue, change.flags.contains(.isDelta) { return change.record(now.key) }
+        return history.record(before: position) { _ in now.cell }
     }
 
     /// Visits as the other one does: keys that stand at `start` or behind it, and behind `key`.
-    func forEach(from start: Bytes, after key: Bytes?, at revision: UInt64, _ visit: (_ now: Record, _ then: Record?) -> Bool) {
+    func forEach(from start: Bytes, after key: Bytes?, at revision: UInt64, _ visit: (_ now: Record) -> Bool) {
         if let key, start <= key { return forEach(after: key, at: revision, visit) }
-        if let now = map.record(for: start) ?? history.deleted.record(for: start), !visit(now, record(at: revision, now)) { return }
+        if let now = map.record(for: start) ?? history.deleted.record(for: start), !visit(now) { return }
         forEach(after: start, at: revision, visit)
     }
 
-    /// Visits the keys behind `key` (nil: all) in order, until `visit` says false: what is known of each now, its record or its
-    /// tombstone, and what it was at a revision that is not compacted, nil when it did not exist.
-    func forEach(after key: Bytes?, at revision: UInt64, _ visit: (_ now: Record, _ then: Record?) -> Bool) {
-        guard revision < self.revision else { return map.forEach(after: key) { visit($0, $0) } }
+    /// Visits the keys behind `key` (nil: all) that may have existed at a revision, in order, until `visit` says false. It gets what is
+    /// known of each now: its record or its tombstone.
+    func forEach(after key: Bytes?, at revision: UInt64, _ visit: (_ now: Record) -> Bool) {
+        guard revision < self.revision else { return map.forEach(after: key, visit) }
         // Keys that are deleted by now stand between the others.
         var deleted = Cursor(history.deleted, after: key)
         func visitDeleted(before end: Record?) -> Bool {
             while let tombstone = deleted.next(before: end) {
-                guard visit(tombstone, record(at: revision, tombstone)) else { return false }
+                guard visit(tombstone) else { return false }
             }
             return true
         }
         var goesOn = true
         map.forEach(after: key) { now in
-            goesOn = visitDeleted(before: now) && visit(now, record(at: revision, now))
+            goesOn = visitDeleted(before: now) && visit(now)
             return goesOn
         }
         if goesOn { _ = visitDeleted(before: nil) }

@@ -20,6 +20,8 @@ struct PastChange: BitwiseCopyable {
         static let creates = Flags(rawValue: 32)
         /// Held although it is small. Snapshots record this, because positions in the history must be the same on every member.
         static let isShared = Flags(rawValue: 64)
+        /// It holds the key and a `Delta` in place of the value.
+        static let isDelta = Flags(rawValue: 128)
         static let inSnapshots: Flags = [.existed, .isList, .deletes, .extends, .isShared]
     }
 

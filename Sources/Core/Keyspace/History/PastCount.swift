@@ -65,7 +65,7 @@ extension KeyspaceContents {
                         count += 1
                     } else if records.holdings[place].modified > revision {
                         budget -= 1
-                        if history.record(before: lineage.last, at: revision) != nil { count += 1 }
+                        if history.change(holding: revision, upTo: lineage.last) != nil { count += 1 }
                     }
                 }
                 budget -= places.count / PastCount.walkedPerWork

@@ -82,8 +82,8 @@ extension FrozenKeyspace {
     /// The digest of all keys as they were at a revision that is not compacted: the same in every member. O(keys).
     public func digest(at revision: UInt64) -> UInt64 {
         var digest: UInt64 = 0
-        contents.forEach(after: nil, at: revision) { _, then in
-            digest ^= then?.digest ?? 0
+        contents.forEach(after: nil, at: revision) { now in
+            digest ^= contents.record(at: revision, now)?.digest ?? 0
             return true
         }
         return digest

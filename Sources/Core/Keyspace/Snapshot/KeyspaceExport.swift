@@ -75,6 +75,7 @@ public struct StoredLease: Equatable, Sendable {
 extension Keyspace {
     public mutating func restore(_ list: ItemList, at key: Bytes) {
         guard let old = contents.map.record(for: key) else { return }
+        contents.history.detach(from: old)
         contents.map.update(key) { _ in Record(Holding(key: key, value: .list(list), modified: old.modified), old.lineage) }
     }
 

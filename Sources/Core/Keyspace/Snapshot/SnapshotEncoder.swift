@@ -10,7 +10,7 @@ public struct SnapshotEncoder: Sendable {
     public private(set) var keysGiven = 0
 
     /// The keys, leases and history that it still holds, in the unit of `StoreSpace`.
-    public var heldBytes: Int { keyBytes + leases.map.bytes + leases.attached.bytes + history.cost }
+    public var heldBytes: Int { keyBytes + walk.baseBytes + leases.map.bytes + leases.attached.bytes + history.cost }
 
     private var keyBytes: Int
     private let sessions: [Session]
@@ -72,6 +72,7 @@ public struct SnapshotEncoder: Sendable {
         history = sabotage == .historyNotInSnapshot ? History() : frozen.contents.history
         walk = history.start
         if sabotage == .sharingNotInSnapshot { changeFlags.remove(.isShared) }
+        history.followsLaterLinks = sabotage == .deltaBaseBeyondVersion
         self.chunkBytes = chunkBytes
         var head = SnapshotHead(
             frozen.contents, term: term, configurationIndex: configurationIndex, configuration: configuration)
@@ -218,6 +219,7 @@ public struct SnapshotEncoder: Sendable {
                 guard writer.count + record.encodedSizeBound <= limit else { break }
                 record.encode(into: &writer, head.format)
                 keyBytes -= record.quotaBytes
+                history.keepIfBase(record, in: &walk)
                 end += 1
             }
             keysGiven += end - first
@@ -226,6 +228,7 @@ public struct SnapshotEncoder: Sendable {
                 var whole = ByteWriter(capacity: leaf.records[end].encodedSizeBound)
                 leaf.records[end].encode(into: &whole, head.format)
                 keyBytes -= leaf.records[end].quotaBytes
+                history.keepIfBase(leaf.records[end], in: &walk)
                 large = whole.finish()
                 keysGiven += 1
                 return keys.pass(upTo: end + 1)

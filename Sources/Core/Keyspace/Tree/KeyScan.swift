@@ -42,7 +42,7 @@ public struct KeyScan: Sendable {
     /// `budget`: how many keys of the past it may look at. Those that it has looked at are taken off. Compacted tombstones must have no
     /// effect, not even when the budget is used up: one member has swept them and another has not.
     mutating func next(
-        in contents: KeyspaceContents, maxKeys: Int, maxBytes: Int, _ budget: inout Int, _ take: (Record) -> Int
+        in contents: KeyspaceContents, maxKeys: Int, maxBytes: Int, needsValues: Bool = true, _ budget: inout Int, _ take: (Record) -> Int
     ) {
         precondition(maxKeys > 0 && maxBytes > 0, "a slice of a scan holds at least one key")
         guard !isFinished else { return }
@@ -70,7 +70,7 @@ public struct KeyScan: Sendable {
                 contents.map.forEach(from: start, add)
             }
         } else {
-            contents.forEach(from: start, after: after, at: revision) { now, then in
+            contents.forEach(from: start, after: after, at: revision) { [revision] now in
                 guard now.isBefore(end) else { return false }
                 guard now.version > 0 || now.modified > contents.history.compacted else { return true }
                 guard budget > 0 else {
@@ -78,7 +78,7 @@ public struct KeyScan: Sendable {
                     return false
                 }
                 budget -= 1
-                if let then { return add(then) }
+                if let then = contents.record(at: revision, now, needsValue: needsValues) { return add(then) }
                 last = now.key
                 return true
             }
@@ -96,7 +96,7 @@ public struct KeyScan: Sendable {
         var budget = maxLooked
         guard PastCount(rest, at: revision, in: contents).method == .turnover else {
             let before = remaining
-            next(in: contents, maxKeys: maxLooked, maxBytes: .max, &budget) { _ in 0 }
+            next(in: contents, maxKeys: maxLooked, maxBytes: .max, needsValues: false, &budget) { _ in 0 }
             return Int(before - remaining)
         }
         var (unread, created) = tally ?? (contents.history.pieceIndices(after: revision), 0)
@@ -109,7 +109,7 @@ public struct KeyScan: Sendable {
     mutating func nextKeys(in contents: KeyspaceContents, maxKeys: Int, maxBytes: Int, _ budget: inout Int) -> [Bytes] {
         var keys: [Bytes] = []
         let isPast = revision != 0
-        next(in: contents, maxKeys: maxKeys, maxBytes: maxBytes, &budget) { record in
+        next(in: contents, maxKeys: maxKeys, maxBytes: maxBytes, needsValues: false, &budget) { record in
             // A key of the past would keep the copy of its value.
             keys.append(isPast ? record.key.compacted() : record.key)
             return record.key.count

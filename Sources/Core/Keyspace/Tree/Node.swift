@@ -281,7 +281,7 @@ extension Node {
         var now = Lineage(created: before.created, version: before.version + 1)
         if history.isOn {
             now.last = records.holdings.withUnsafeBufferPointer {
-                history.add(key, ($0.baseAddress! + at, before), revision: revision, timeMs: timeMs)
+                history.add(key, ($0.baseAddress! + at, before), successor: data, revision: revision, timeMs: timeMs)
             }
         }
         let oldSize = records.holdings.withUnsafeBufferPointer { $0[at].valueSize }

@@ -42,6 +42,7 @@ extension Plan {
             // Within the length that the seed draws, so that a shorter storm has the same faults as far as it goes.
             if hasArchive, dice.oneIn(2) { drawWrongClocks(within: length, &dice) }
             workload.counters = dice.pick([0, 8, 30])
+            workload.hasEditor = dice.oneIn(3)
         case .installation: installations = [dice.pick([.installed, .automatic, .mishandled, .mishandled, .recovered, .recovered])]
         case .ailment where dice.oneIn(8):
             self.storm = .seconds(8)

@@ -1,5 +1,6 @@
 @_spi(Sabotage) public import Base
 @_spi(Sabotage) import Consensus
+import Keyspace
 @_spi(Sabotage) import Node
 @_spi(Sabotage) import Replica
 @_spi(Sabotage) import Storage
@@ -79,6 +80,11 @@ extension Plan {
         }
         if sabotage.needsBulk || sabotage.isOfMemory { addQuotas() }
         if sabotage.isOfMemory { limitMemory() }
+        if sabotage == .deltaBaseBeyondVersion {
+            workload.hasEditor = true
+            history.ageMs = 600_000
+            history.bytes = 1 << 30
+        }
         if sabotage == .longEntryUndoesSnapshot { slowLongEntries = 1 }
         if [.revisionSplit, .progressPassesLarge, .fragmentsEndEarly].contains(sabotage) { replicaLimits.watch.bytesPerTurn = 200 }
         if let ailment = sabotage.ailment { add(ailment) }
@@ -219,6 +225,7 @@ extension Sabotage {
             .transferToLearner, .transferToLaggard, .transferInDoubt, .learnerRefusesVotes, .learnerCounts, .removedLeaderCountsItself,
             .removedLeaderStays, .configurationNotRolledBack, .snapshotDropsLog, .olderSnapshotInstalled, .gapAfterRestart,
             .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .answersNotInSnapshot, .historyNotInSnapshot,
+            .deltaBaseBeyondVersion,
             .staleConfigurationInSnapshot, .wipedDiskRejoins, .changeWithoutTrial, .absenceMeansRemoval, .longEntryUndoesSnapshot,
             .learnerRunsAhead, .equalPriorityLeads, .demotionUndone, .repairSkipsLearners:
             true

@@ -41,6 +41,8 @@ public struct Workload: Sendable, Equatable {
 
     /// Whether others watch keys, hold leases and locks, and read the past, outside of the history.
     public var hasSideClients = true
+    /// Whether another client keeps replacing a few large values with similar ones.
+    public var hasEditor = false
     /// They act so many times as often as usual.
     var sidePace: UInt64 = 1
 

@@ -7,6 +7,7 @@ extension World {
         for number in contenders.indices { queue.add(.contender, at: 1_000_000_000, number: number) }
         for number in holders.indices { queue.add(.holder, at: 1_000_000_000, number: number) }
         queue.add(.past, at: 2_000_000_000)
+        if plan.workload.hasEditor { later(.seconds(1)) { [unowned self] in edit(Editor(seed: plan.seed)) } }
         if plan.quotas != nil { queue.add(.bulk, at: 2_000_000_000 / plan.workload.sidePace) }
         for round: UInt64 in 0..<40 where plan.beginsFull {
             later(.milliseconds(700 + 10 * round)) { [unowned self] in actInBulk(fills: true) }
