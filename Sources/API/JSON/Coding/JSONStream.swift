@@ -61,6 +61,7 @@ struct JSONStream {
         case .list(let items):
             text.write(UInt8(ascii: "["))
             steps += [.punctuation("]"), .strings(items.makeIterator(), isFirst: true)]
+        case .entry(let entry, let withValue): begin(entry, withValue: withValue, &text)
         case .object(let object):
             text.write(UInt8(ascii: "{"))
             steps.append(.punctuation("}"))
@@ -69,6 +70,26 @@ struct JSONStream {
                 steps.append(.name(member.name, isFirst: place == object.members.count - 1))
             }
         }
+    }
+
+    private mutating func begin(_ entry: KeyEntry, withValue: Bool, _ text: inout ByteWriter) {
+        func write(_ name: String, _ number: UInt64) {
+            text.write(utf8: name)
+            text.write(utf8: String(number))
+        }
+        write(#"{"created":"#, entry.created)
+        if entry.lease != 0 { write(#","lease":"#, entry.lease) }
+        write(#","revision":"#, entry.modified)
+        write(#","version":"#, entry.version)
+        text.write(utf8: #","key":"#)
+        steps.append(.punctuation(withValue ? "}}" : "}"))
+        if withValue {
+            let member = entry.value.member
+            steps.append(.value(member.value))
+            steps.append(.name(member.name, isFirst: true))
+            steps.append(.punctuation(#","value":{"#))
+        }
+        begin(entry.key.json, &text)
     }
 
     private mutating func write(_ items: ItemList.Iterator, isFirst: Bool, _ text: inout ByteWriter, upTo limit: Int) {

@@ -37,7 +37,7 @@ enum RangeAPI {
                 content == .names
                 ? ["keys": Array(names.prefix(most))]
                 : [
-                    "entries": JSONOutput.each(entries.prefix(most)) { $0.fields(withValue: content == .entriesWithValues) },
+                    "entries": JSONOutput.each(entries.prefix(most)) { JSONOutput.entry($0, withValue: content == .entriesWithValues) },
                     "cluster_id": call.clusterID,
                 ]
             call.respond(
@@ -73,14 +73,5 @@ private struct JSONRange: JSONReadable {
         countsOnly = try fields.find("count_only") ?? false
         revision = try fields.revision()
         freshness = try fields.freshness()
-    }
-}
-
-extension KeyEntry {
-    fileprivate func fields(withValue: Bool) -> JSONObject {
-        [
-            "key": key, "value": withValue ? value : nil, "revision": modified, "created": created, "version": version,
-            "lease": lease == 0 ? nil : lease,
-        ]
     }
 }
