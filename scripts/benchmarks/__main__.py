@@ -17,6 +17,7 @@ from . import (
     distance,
     history,
     hot_functions,
+    interfaces,
     json_api,
     kubernetes,
     load,
@@ -42,7 +43,7 @@ BENCHMARKS = {
     "requests": requests, "reads": reads, "json": json_api, "tls": tls, "watch": watch, "history": history, "big-state": big_state,
     "pages": pages, "archive": archive, "hot-functions": hot_functions, "sick-member": sick_member, "turn-cost": turn_cost,
     "clients": clients, "python": python_client, "typescript": typescript_client, "breadth": breadth, "many-watches": many_watches,
-    "peers": peers, "distance": distance,
+    "peers": peers, "distance": distance, "interfaces": interfaces,
 }
 # Programs of Tests/python, which use the fault injection of the test suites.
 FAULT_TESTS = {

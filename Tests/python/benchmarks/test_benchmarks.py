@@ -65,6 +65,14 @@ def test_peers_measures_every_load_on_swiftwater(rig, directory):
     assert os.listdir(directory) == ["results.json"]
 
 
+def test_interfaces_measures_every_feature(rig, directory):
+    rig.run(ROOT / "scripts/bench", "interfaces", "--programs", rig.binaries, "--data-dir", directory, "--stores", "swiftwater,etcd",
+            "--seconds", "0.01", "--rounds", "1", "--json", directory / "results.json", status=0, timeout=280)
+    table = json.loads((directory / "results.json").read_text())
+    assert {name: len(figures) for name, figures in table.items()} == {
+        "Python": 12, "asyncio": 14, "TypeScript": 14, "JSON": 12, "etcd's API": 10, "Command line": 10, "etcd": 10, "etcdctl": 9}
+
+
 def test_distance_delays_the_members_of_both_stores(rig, directory):
     if not suites.can_isolate() or not os.access("/dev/net/tun", os.R_OK | os.W_OK):
         pytest.skip("delaying packets needs namespaces and /dev/net/tun")
