@@ -4,6 +4,7 @@ import GRPC
 
 /// Records what a call is sent. The test plays the client.
 final class FakeExchange: Exchange {
+    let peerAddress = "127.0.0.1:1"
     private(set) var messages: [Bytes] = []
     private(set) var status: Status?
     private(set) var trailers = Metadata()

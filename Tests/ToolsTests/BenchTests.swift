@@ -36,6 +36,8 @@ struct BenchTests {
         #expect(reads.slowestSecond(seconds: 3.5) == 100)
         #expect(statistics.writes.count == 0)
         #expect(statistics.writes.percentile(50) == .zero)
+        statistics.record(isRead: false, .seconds(3), second: 3, operations: 640_000)
+        #expect(statistics.writes.rate(seconds: 2) == 160_000)
     }
 
     @Test("A second without an answer is the slowest")

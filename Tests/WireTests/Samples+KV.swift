@@ -132,6 +132,29 @@ extension Random {
         ]
     }
 
+    mutating func gather(_ codec: Wire.Codec) -> [Sample] {
+        let key = key()
+        let revision = number()
+        let error = Wire.CallError(code: 9, message: "no \(text())", trailers: ["swiftwater-reason": "notCounter"])
+        let request = codec.encodeGather([Wire.GatheredMessage(.get, codec.encodeRequest(.get(key: key)))])
+        let set = Wire.GatheredMessage(.set, codec.encode(.set, revision: revision))
+        let trailers = [["name": "swiftwater-reason", "value": "notCounter"]]
+        let results: [[String: Any]] = [
+            ["set": ["revision": json(revision)]], [:], ["error": ["code": 9, "message": error.message, "trailers": trailers]],
+        ]
+        return [
+            Sample("GatherRequest", request, ["calls": [["get": ["key": json(key)]]]]) {
+                guard let call = try decoding($0, codec.decodeGather)[0], call.method == .get else { return false }
+                return try decoding(call.message, codec.decodeGet).operation == .get(key: key)
+            },
+            Sample("GatherResponse", codec.encodeGatherResponse([.response(set), .sendAlone, .error(error)]), ["results": results]) {
+                let found = try decoding($0, codec.decodeGatherResponse)
+                guard case .response(let first) = found[0], found[1...] == [.sendAlone, .error(error)] else { return false }
+                return try first.method == .set && ProtoFields(decoding: first.message).number(1) == revision
+            },
+        ]
+    }
+
     mutating func watchResponse(_ codec: Wire.Codec) -> Sample {
         let message = Wire.WatchMessage(
             revision: revision(), changes: (0..<below(5)).map { _ in change() }, compacted: bool() ? nil : max(1, revision()),

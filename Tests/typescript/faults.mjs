@@ -38,6 +38,45 @@ function older(call) {
 }
 
 const cases = {
+  async gatheredCalls() {
+    const paths = [];
+    const client = new Client(await proxy((path) => void paths.push(path)));
+    await client.set("gather/text", "words");
+    await client.set("gather/large", "x".repeat(100_000));
+    assert(!paths.includes("kv/gather"));
+    paths.length = 0;
+    const early = new AbortController();
+    const late = new AbortController();
+    const sums = Array.from({ length: 100 }, () => client.increment("gather/n"));
+    const others = [
+      assert.rejects(client.increment("gather/text"), { reason: "notCounter" }),
+      assert.rejects(client.set("gather/never", "sent", { signal: early.signal }), { name: "AbortError" }),
+      assert.rejects(client.get("gather/text", { signal: late.signal }), { name: "AbortError" }),
+      client.get("gather/large"),
+      client.get("gather/text"),
+    ];
+    process.nextTick(() => early.abort());
+    setImmediate(() => setImmediate(() => late.abort()));
+    const [, , , large, text] = await Promise.all(others);
+    assert.deepEqual([large.length, text, new Set(await Promise.all(sums)).size], [100_000, "words", 100]);
+    assert(paths.length <= 6, paths.join());
+    assert.equal(await client.get("gather/never"), undefined);
+    const key = "gather/order";
+    await Promise.all([client.get(key), client.set(key, "1"), client.set(key, "2"), client.delete(key), client.append(key, "3")]);
+    assert.equal(await client.get(key), "3");
+  },
+
+  async gatheringRefused() {
+    for (const status of [404, 403, 503]) {
+      let refusals = 0;
+      const client = new Client(await proxy((path) => (path === "kv/gather" && refusals++ < 2 ? [status, {}] : undefined)));
+      const count = () => Promise.all(Array.from({ length: 20 }, () => client.increment(`refused/${status}`)));
+      await count();
+      assert.equal(Math.max(...(await count())), 40);
+      assert(status === 503 ? refusals > 1 : refusals === 1);
+    }
+  },
+
   async olderMembers() {
     const old = [await proxy(older), await proxy(older)];
     const calls = [

@@ -15,7 +15,7 @@ const PING_AFTER = 1000;
 const DEAD_AFTER = 3000;
 // A member reports progress to a watch or a lock's waiter every ten seconds.
 const WATCH_PATIENCE = 30_000;
-const LARGE_BODY = 16 << 10;
+export const LARGE_BODY = 16 << 10;
 const STREAM_WINDOW = 1 << 20;
 // Bun takes the connection's window for each stream's too, and would wait for bytes that the member may not send.
 const CONNECTION_WINDOW = process.versions.bun ? STREAM_WINDOW : 16 << 20;
@@ -24,6 +24,9 @@ const TLS_ERROR = /CERT|^ERR_(SSL|TLS)_|^UNABLE_TO_|^INVALID_(CA|PURPOSE)/;
 function hostAndPort(host: string, port: number): string {
   return `${net.isIPv6(host) ? `[${host}]` : host}:${port}`;
 }
+
+/** What ends an attempt early. */
+export type Limits = Pick<Retry, "deadline" | "patience" | "signal">;
 
 interface Exchange {
   stream: http2.ClientHttp2Stream;
@@ -96,7 +99,7 @@ export class Connection {
   }
 
   /** Posts a body, and gives the parsed response. A watch, which has no body, and `LOCK` give an event stream's text as it arrives. */
-  send<T>(path: string, body: string | undefined, token: string, retry: Retry): Promise<T> {
+  send<T>(path: string, body: string | undefined, token: string, retry: Limits): Promise<T> {
     return new Promise((resolve, reject) => {
       // Node's default authority lacks the brackets of an IPv6 address.
       const headers: http2.OutgoingHttpHeaders = { ":method": body ? "POST" : "GET", ":authority": this.#authority, ":path": path };

@@ -13,7 +13,7 @@ const NO_ROUTE =
   "the member does not serve this call of the JSON API; servers before 0.6.0 must be upgraded to 0.6.0 or later. Otherwise, name a " +
   "client port, or start the member without --disable-json (etcd's enable-grpc-gateway: false)";
 
-type ErrorBody = { code?: unknown; message?: string; not_applied?: boolean; reason?: string; session_expired?: boolean };
+export type ErrorBody = { code?: unknown; message?: string; not_applied?: boolean; reason?: string; session_expired?: boolean };
 
 /** The end of one attempt. `code` is a gRPC status, or "NO_ROUTE", "OVERLOADED", "SESSION_EXPIRED", "SILENT" or "TLS". */
 export class Failure extends Error {
@@ -36,10 +36,16 @@ export class Failure extends Error {
       // A proxy answers in its own format.
     }
     const message = body.message ?? `HTTP ${status}: ${text.slice(0, 200).trim()}`;
-    let code = typeof body.code === "string" ? body.code : (CODE_OF_STATUS[status] ?? (status < 500 ? "INVALID_ARGUMENT" : "UNAVAILABLE"));
+    const fallback = CODE_OF_STATUS[status] ?? (status < 500 ? "INVALID_ARGUMENT" : "UNAVAILABLE");
+    const code = typeof body.code === "string" ? body.code : fallback;
+    return Failure.ofError(address, { ...body, code, message, not_applied: body.not_applied ?? status < 500 });
+  }
+
+  static ofError(address: string, body: ErrorBody): Failure {
+    let code = String(body.code);
     if (code === "RESOURCE_EXHAUSTED" && OVERLOAD.includes(body.reason ?? "")) code = "OVERLOADED";
     if (body.session_expired) code = "SESSION_EXPIRED";
-    return new Failure(address, code, message, body.not_applied ?? status < 500, body.reason);
+    return new Failure(address, code, body.message ?? code, body.not_applied, body.reason);
   }
 }
 

@@ -2,6 +2,7 @@ import { fireDueAlarms } from "./alarms.js";
 import { type Connection, SIGN_IN } from "./connection.js";
 import { Dialer } from "./dialer.js";
 import { LeaseLost, Refused, SwiftwaterError } from "./errors.js";
+import { Gatherer } from "./gather.js";
 import { Failure, Retry } from "./retry.js";
 import { Session } from "./session.js";
 import { parseEndpoints, parseToken, type Settings } from "./settings.js";
@@ -53,6 +54,7 @@ export class Transport {
   readonly #closed = new AbortController();
   #closure: Promise<void> | undefined;
   readonly #dialer: Dialer;
+  readonly #gatherer = new Gatherer();
   readonly #login: object | undefined;
   readonly #token = new Shared((retry) => this.#signIn(retry));
   readonly #session = new Shared(async (retry) => {
@@ -107,7 +109,7 @@ export class Transport {
           if (retry.signal) fireDueAlarms();
           retry.signal?.throwIfAborted();
           retry.sentAt = performance.now();
-          const response = await connection.send<T>(path, body, token, retry);
+          const response = await this.#gatherer.send<T>(connection, path, body, token, retry);
           this.#dialer.noteSuccess();
           return response;
         } catch (failure) {

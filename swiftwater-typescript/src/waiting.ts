@@ -1,7 +1,5 @@
 // Waits that end with a signal or at a deadline. Inside the package, times are milliseconds of `performance.now()`.
 
-import { setMaxListeners } from "node:events";
-
 export interface CallOptions {
   /** Ends the call with the signal's reason. An aborted write may still be applied. */
   signal?: AbortSignal | undefined;
@@ -14,14 +12,28 @@ export function after(delay: number, action: () => void): NodeJS.Timeout {
   return setTimeout(action, Math.max(0, Math.min(delay, 2 ** 31 - 1)));
 }
 
+// Any number of calls may share a signal, whose own list of listeners is searched at each change.
+const listeners = new WeakMap<AbortSignal, Set<() => void>>();
+
+function notify(this: AbortSignal): void {
+  for (const listener of listeners.get(this) ?? []) listener();
+  listeners.delete(this);
+}
+
 /** Returns a function that removes the listener. */
 export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
   if (signal?.aborted) listener();
   if (!signal || signal.aborted) return ignore;
-  // Any number of calls may share a signal.
-  setMaxListeners(0, signal);
-  signal.addEventListener("abort", listener, { once: true });
-  return () => signal.removeEventListener("abort", listener);
+  const waiting = listeners.get(signal) ?? new Set();
+  if (waiting.size === 0) {
+    listeners.set(signal, waiting);
+    signal.addEventListener("abort", notify, { once: true });
+  }
+  waiting.add(listener);
+  return () => {
+    // A listener would keep a signal of `AbortSignal.any` alive.
+    if (waiting.delete(listener) && waiting.size === 0) signal.removeEventListener("abort", notify);
+  };
 }
 
 /** A controller that also aborts with any of its parents. Abort it after use, so that they forget it. */

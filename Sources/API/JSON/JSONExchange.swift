@@ -195,6 +195,8 @@ final class JSONExchange: Exchange {
     func countAsIdle() { http.countAsIdle() }
     func countAsLongLived() { http.countAsLongLived() }
 
+    var peerAddress: String { http.client.address }
+
     /// As grpc-gateway maps headers to metadata.
     func metadata(_ name: String) -> String? { name == "hasleader" ? asked.head["grpc-metadata-hasleader"] : nil }
 }

@@ -54,6 +54,7 @@ struct Routes {
                 KVAPI.answer(name, $0, $1)
             }
         }
+        add("POST", "/v1/kv/gather", GatherAPI.answer)
         add("POST", "/v1/kv/range", RangeAPI.answer)
         add("POST", "/v1/kv/usage", within: GatewayLimits.bulkPatience, BrowseAPI.usage)
         add("POST", "/v1/kv/search", within: GatewayLimits.bulkPatience, BrowseAPI.search)

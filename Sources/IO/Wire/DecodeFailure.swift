@@ -22,6 +22,7 @@ extension Wire {
         /// A field, by its name, that has no place where it stands.
         case misplaced(String)
         case noOperations
+        case tooManyCalls
         case tooManyOperations(Int, most: Int = Wire.maxOperations)
         /// In an operation of a transaction, counted from 1.
         indirect case inOperation(Int, DecodeFailure)
@@ -44,6 +45,8 @@ extension Wire {
                 "cannot decode the message as \(name): check that both sides use the same version of the .proto files"
             case .tooComplex(let name):
                 "this \(name) decodes to more than \(Arena.limit >> 20) MiB: send it in smaller parts"
+            case .tooManyCalls:
+                "at most \(Wire.maxGatheredCalls) calls and \(Wire.maxGatheredBytes >> 10) KiB can be gathered: send several requests"
             case .emptyKey:
                 "the key is empty: a key must have 1 to \(Wire.maxKeySize) bytes"
             case .keyTooLong(let size):

@@ -28,6 +28,8 @@ extension MethodRules {
             row(kv, ["Ping"], .user, .counted, hold: .never, for: .clients),
             row(kv, ["Get", "Strlen", "Keys", "Range", "Watch", "Progress"], .data, .counted, hold: .never, for: .clients),
             row(kv, ["Set", "Delete", "Append", "Increment", "Transact"], .data, .counted, hold: .never, for: .clients),
+            // Each of its calls passes the gate by itself.
+            row(kv, ["Gather"], .user, .exempt, hold: .never, for: .clients),
             row(kv, ["Compact"], .administer, .exempt, hold: .never, for: .clients),
             row(lease, ["KeepAlive"], .user, .exempt, hold: .never, for: .clients),
             row(lease, ["Grant", "Revoke", "TimeToLive", "List", "Lock"], .data, .counted, hold: .never, for: .clients),
@@ -91,6 +93,7 @@ extension MethodRules {
             row(kv, ["ping", "get", "strlen", "keys", "range"], .data, .counted, hold: .never, for: .readOnlyDashboard),
             row(kv, ["usage", "search", "watch", "progress"], .data, .counted, hold: .never, for: .readOnlyDashboard),
             row(kv, ["set", "delete", "delete-range", "append", "increment", "transact"], .data, .counted, hold: .never, for: .clients),
+            row(kv, ["gather"], .user, .exempt, hold: .never, for: .clients),
             row(kv, ["compact"], .administer, .exempt, hold: .never, for: .clients),
             row(lease, ["keep-alive"], .user, .exempt, hold: .never, for: .clients),
             row(lease, ["grant", "revoke", "lock"], .data, .counted, hold: .never, for: .clients),

@@ -23,6 +23,7 @@ public enum Wire {
         public static let kvKeys = "/swiftwater.v1.KV/Keys"
         public static let kvRange = "/swiftwater.v1.KV/Range"
         public static let kvTransact = "/swiftwater.v1.KV/Transact"
+        public static let kvGather = "/swiftwater.v1.KV/Gather"
         public static let kvWatch = "/swiftwater.v1.KV/Watch"
         public static let kvProgress = "/swiftwater.v1.KV/Progress"
         public static let kvCompact = "/swiftwater.v1.KV/Compact"
@@ -82,8 +83,8 @@ public enum Wire {
 
         /// All others.
         public static let all = [
-            kvPing, kvGet, kvSet, kvStrlen, kvDelete, kvAppend, kvIncrement, kvKeys, kvRange, kvTransact, kvWatch, kvProgress, kvCompact,
-            leaseGrant, leaseKeepAlive, leaseRevoke, leaseTimeToLive, leaseList, leaseLock,
+            kvPing, kvGet, kvSet, kvStrlen, kvDelete, kvAppend, kvIncrement, kvKeys, kvRange, kvTransact, kvGather,
+            kvWatch, kvProgress, kvCompact, leaseGrant, leaseKeepAlive, leaseRevoke, leaseTimeToLive, leaseList, leaseLock,
             mirrorFollow, authSignIn, authSignOut, authDescribe, authChange,
             clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterSetMember, clusterTransferLeadership,
             clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade, clusterRevisionAt,

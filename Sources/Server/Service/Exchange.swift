@@ -6,6 +6,7 @@ import GRPC
 /// An exchange drops its handlers when it ends, and ignores whatever it is sent afterwards.
 public protocol Exchange: AnyObject {
     var isClosed: Bool { get }
+    var peerAddress: String { get }
     func metadata(_ name: String) -> String?
 
     /// Runs when the exchange ends other than through its `Call`. Only `Call` sets it.

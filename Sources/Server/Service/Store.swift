@@ -2,6 +2,7 @@ import Admission
 import Base
 import Consensus
 import EventLoop
+import GRPC
 import Keyspace
 import Logging
 import Node
@@ -35,6 +36,8 @@ public final class Store {
     var pagedLists = PagedLists()
     /// By the prefix of each lock that a call uses.
     var queueIndexes: [Bytes: SharedIndex] = [:]
+    /// A transport reports the end of any other call.
+    var onGatheredCallEnd: ((GatheredExchange, StatusCode, _ sentBytes: UInt64, Range<Instant>) -> Void)?
     /// Set by `endStreams`. A client may open its stream again at once, so each turn ends those, too.
     private var streamsEnd: Failure?
 

@@ -40,7 +40,7 @@ public final class Telemetry {
     /// Only requests about keys count in the charts. The page's own polling would otherwise fill them.
     private lazy var keyMethods = server.clientStatistics.keys
         .filter { $0.hasPrefix("/swiftwater.v1.KV/") || $0.hasPrefix("/etcdserverpb.KV/") }
-        .filter { !CallDurations.isOpenEnded($0) }.map { MethodPath($0) }
+        .filter { !CallDurations.isOpenEnded($0) && $0 != Wire.Path.kvGather }.map { MethodPath($0) }
 
     init(_ store: Store, _ peers: Peers, _ server: GRPCServer, _ disk: DiskRunner, _ tracer: Tracer?, wasDamaged: Bool, log: Logger) {
         (self.store, self.peers, self.server, self.disk, self.tracer) = (store, peers, server, disk, tracer)
@@ -53,6 +53,7 @@ public final class Telemetry {
             engine.node.replica.isRoutineWatched = isWatched || events.logsEveryEvent
         }
         tap.onChange(false)
+        store.onGatheredCallEnd = { [weak self] in self?.end($0, $1, sent: $2, $3) }
         store.cluster.journal.add(.start, "starts with version \(softwareVersion)\(wasDamaged ? ", after repairing its data" : "")")
         recordMembers()
         if engine.node.replica.isRemoved { events.note(.removed(at: engine.node.replica.configurationIndex)) }
@@ -102,7 +103,9 @@ public final class Telemetry {
 
     private var loadTotals: LoadHistory.Totals {
         var requests = server.durations(of: keyMethods)
-        for (route, durations) in routes where route.contains("/kv/") || route.contains("/keys/") { requests.add(durations.total) }
+        for (route, durations) in routes where route.contains("/kv/") || route.contains("/keys/") {
+            if !route.hasSuffix("/kv/gather") { requests.add(durations.total) }
+        }
         return .init(time: loop.now, results: store.requests.results, requests: requests, commits: commits.durations, syncs: disk.syncs)
     }
 
@@ -133,6 +136,14 @@ public final class Telemetry {
         if code == .resourceExhausted { record.counts[.refused] = 1 }
         store.load.count(record, time: time.upperBound - time.lowerBound)
         if slow.isSlow(record, time: time.upperBound - time.lowerBound) { slow.note(record, from: address(), code, time) }
+    }
+
+    /// A gathered call counts under its own method or route.
+    private func end(_ exchange: GatheredExchange, _ code: StatusCode, sent: UInt64, _ time: Range<Instant>) {
+        let method = exchange.record.method.text
+        let duration = time.upperBound - time.lowerBound
+        if !server.countCall(of: method, code, duration) { routes[method.utf8String ?? "", default: CallDurations()].note(code, duration) }
+        end(exchange.record, sent: sent, from: exchange.peerAddress, code, time)
     }
 
     // MARK: Requests over HTTP

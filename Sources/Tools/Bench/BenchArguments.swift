@@ -27,6 +27,7 @@ struct BenchArguments: Tool {
         @Option(help: "Fraction of reads, 0.0 to 1.0; the rest are writes (default: 0.5).") var reads: Double?
         @Option(help: ArgumentHelp("Read consistency: linearizable (default), lease or local.", valueName: "C")) var consistency: String?
         @Option(help: ArgumentHelp("Send N reads or N writes in one transaction. Rates then count keys.", valueName: "N")) var batch: Int?
+        @Flag(help: "Send each batch as independent calls in one message, as the libraries do.") var gather = false
         @Option(help: "Number of client threads (default: 1).") var threads: Int?
         @Flag(help: "Write every key before measuring.") var fill = false
         @Flag(help: "Retry unapplied requests at the next endpoint, counting the time as latency rather than an error.")
@@ -95,6 +96,7 @@ struct BenchArguments: Tool {
         settings.keys = keys ?? settings.keys
         settings.reads = simple.reads ?? settings.reads
         settings.batch = simple.batch
+        settings.gathers = simple.gather
         settings.threads = simple.threads ?? settings.threads
         if let name = simple.consistency { settings.consistency = try Wire.Consistency(named: name) }
         try settings.check()
@@ -124,7 +126,7 @@ struct BenchArguments: Tool {
     private func refuseOptionsOfOtherWorkload() throws(UsageError) {
         let options: [(name: String, value: Any?, workload: Workload)] = [
             ("--reads", simple.reads, .simple), ("--consistency", simple.consistency, .simple), ("--threads", simple.threads, .simple),
-            ("--batch", simple.batch, .simple),
+            ("--batch", simple.batch, .simple), ("--gather", simple.gather ? true : nil, .simple),
             ("--rate", kubernetes.rate, .kubernetes), ("--watchers", kubernetes.watchers, .kubernetes),
             ("--compact-every", kubernetes.compactEvery, .kubernetes), ("--prefix", kubernetes.prefix, .kubernetes),
             ("--keep", kubernetes.keep ? true : nil, .kubernetes), ("--max-outage", kubernetes.maxOutage, .kubernetes),

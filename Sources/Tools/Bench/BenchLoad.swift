@@ -58,6 +58,7 @@ final class BenchLoad: @unchecked Sendable {
 
     private static let getPath = MethodPath(Wire.Path.kvGet)
     private static let setPath = MethodPath(Wire.Path.kvSet)
+    private static let gatherPath = MethodPath(Wire.Path.kvGather)
     private static let transactPath = MethodPath(Wire.Path.kvTransact)
 
     init(loop: Loop, settings: BenchSettings, number: Int) {
@@ -225,14 +226,38 @@ final class BenchLoad: @unchecked Sendable {
         let message: Bytes
         if let batch = request.batch {
             let operations = settings.keyNumbers(from: request.key, count: batch).map { operation(on: $0, isRead: request.isRead) }
-            path = Self.transactPath
-            message = codec.encodeRequest(.transact(Transaction(operations)))
+            path = settings.gathers ? Self.gatherPath : Self.transactPath
+            message = settings.gathers ? gather(operations) : codec.encodeRequest(.transact(Transaction(operations)))
         } else {
             path = request.isRead ? Self.getPath : Self.setPath
             message = codec.encodeRequest(operation(on: request.key, isRead: request.isRead), consistency: settings.consistency)
         }
         let sent = request
-        channel(of: request.place).unary(path, message: message, timeout: settings.timeout) { [unowned self] result in ended(sent, result) }
+        channel(of: request.place).unary(path, message: message, timeout: settings.timeout) { [unowned self] result in
+            if settings.gathers, sent.batch != nil, result.isOK { ended(sent, gathered: result.message) } else { ended(sent, result) }
+        }
+    }
+
+    private func gather(_ operations: [Operation]) -> Bytes {
+        let calls = operations.map {
+            Wire.GatheredMessage($0.isReadOnly ? .get : .set, codec.encodeRequest($0, consistency: settings.consistency))
+        }
+        return codec.encodeGather(calls)
+    }
+
+    /// Each call has its own result. None is repeated.
+    private func ended(_ request: Sent, gathered message: Bytes) {
+        let now = loop.now
+        var served = 0
+        for result in (try? message.withSpan(codec.decodeGatherResponse)) ?? [] {
+            switch result {
+            case .response: served += 1
+            case .error(let error): statistics.record(error: error.message)
+            case .sendAlone: statistics.record(error: "a value did not fit in the response: lower --batch")
+            }
+        }
+        if served > 0 { statistics.record(isRead: request.isRead, now - request.at, second: second(of: now), operations: UInt64(served)) }
+        if served == request.batch { send(request.place) } else { pausing.append(request.place) }
     }
 
     private func operation(on keyNumber: Int, isRead: Bool) -> Operation {

@@ -15,6 +15,8 @@ struct BenchSettings: Equatable, Sendable {
     var inflight = 10
     /// Operations in each transaction. Nil: each request is a plain Get or Set.
     var batch: Int?
+    /// A batch consists of gathered calls instead.
+    var gathers = false
     /// Bytes of a value.
     var valueSize = 256
     /// How many different keys are used, each as likely as the others.
@@ -56,12 +58,17 @@ struct BenchSettings: Equatable, Sendable {
         try require(seconds >= 0.1 && seconds <= 86_400, "--seconds must be from 0.1 to 86,400, not \(seconds)")
         try require((1...64).contains(threads), "--threads must be from 1 to 64, not \(threads)")
         try require(!watches || threads == 1, "--watch needs one thread")
+        try require(!gathers || batch != nil, "--gather needs --batch N, the number of calls in one message")
         guard let batch else { return }
+        if gathers {
+            let most = min(Wire.maxGatheredCalls, Wire.maxGatheredBytes / (valueSize + 64))
+            try require(batch <= most, "one message holds at most \(most) calls of this --value-size; lower it, or --batch")
+        }
         // The highest values that --max-txn-ops and --max-request-size accept.
         try require((1...30_000).contains(batch), "--batch must be from 1 to 30,000, not \(batch)")
         try require(batch * valueSize <= 15 << 20, "--batch times --value-size must be at most 15 MiB, not \(batch * valueSize) bytes")
         try require(batch <= keys, "--batch \(batch) needs as many distinct keys, but --keys is \(keys); raise --keys")
-        try require(consistency == .linearizable, "transactions are always linearizable; omit --consistency or --batch")
+        try require(gathers || consistency == .linearizable, "transactions are always linearizable; omit --consistency or --batch")
         try require(!watches, "--watch times single writes; omit --watch or --batch")
     }
 
@@ -73,7 +80,7 @@ struct BenchSettings: Equatable, Sendable {
     var summary: String {
         let size = valueSize == 1 ? "1 byte" : "\(grouped(UInt64(valueSize))) bytes"
         return "\(grouped(UInt64(clients))) \(clients == 1 ? "client" : "clients") × \(inflight) in flight, "
-            + (batch.map { "batches of \(grouped(UInt64($0))), " } ?? "")
+            + (batch.map { "\(gathers ? "gathered " : "")batches of \(grouped(UInt64($0))), " } ?? "")
             + "values of \(size), \(grouped(UInt64(keys))) \(keys == 1 ? "key" : "keys"), "
             + "\(Rounded.fixed(reads * 100, places: 0)) % reads"
             + (consistency == .linearizable ? "" : " (\(consistency.name))")

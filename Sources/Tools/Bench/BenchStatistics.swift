@@ -77,10 +77,11 @@ struct BenchStatistics: Sendable {
 }
 
 extension BenchStatistics.Kind {
-    /// Operations a second that ended within the run of so many seconds.
+    /// Operations a second that ended within the run of so many seconds. If most ended later, as large batches do, their time counts too.
     func rate(seconds: Double) -> Double {
         guard seconds > 0 else { return 0 }
-        return Double(perSecond.prefix(max(1, Int(seconds.rounded(.up)))).reduce(0, +)) / seconds
+        let inTime = perSecond.prefix(max(1, Int(seconds.rounded(.up)))).reduce(0, +)
+        return inTime >= count - inTime ? Double(inTime) / seconds : Double(count) / Double(max(1, perSecond.count))
     }
 
     /// The fewest operations in one whole second of the run.

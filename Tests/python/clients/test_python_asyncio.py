@@ -4,12 +4,15 @@ import asyncio
 import gc
 import itertools
 import os
+import re
 import threading
 import time
 import types
 
+import httpx
 import pytest
 import python_package
+from client_relay import Relay
 from rig import PATIENCE
 
 pytestmark = pytest.mark.cluster(members=1)
@@ -239,5 +242,58 @@ def test_abandoned_watches_and_connections_are_closed(cluster):
             return sockets() <= before
 
         await until(are_closed)
+
+    run(cluster, body)
+
+
+def gathered_requests(cluster):
+    text = httpx.get(f"http://{cluster[0].endpoint}/metrics", timeout=PATIENCE).text
+    return sum(int(count) for count in re.findall(r'^swiftwater_request_duration_seconds_count\{[^}]*Gather"[^}]*\} (\d+)', text, re.M))
+
+
+@pytest.mark.main_path
+def test_calls_of_one_turn_share_a_request_and_keep_their_own_outcomes(cluster):
+    async def body(db):
+        for key, value in ("text", "words"), ("large", "x" * 100_000):
+            await db.set(key, value)
+        assert gathered_requests(cluster) == 0
+        calls = [*(db.increment("n") for _ in range(100)), db.increment("text"), db.get("large"), db.get("text"), db.length("text")]
+        tasks = [asyncio.ensure_future(call) for call in calls]
+        cancelled = asyncio.ensure_future(db.set("never", "sent"))
+        await asyncio.sleep(0)
+        cancelled.cancel()
+        *sums, refusal, large, text, length = await asyncio.gather(*tasks, return_exceptions=True)
+        assert sorted(sums) == list(range(1, 101)) and refusal.reason == "notCounter"
+        assert (len(large), text, length, await db.get("never")) == (100_000, b"words", 5, None)
+        assert gathered_requests(cluster) == 2
+        await asyncio.gather(db.get("k"), db.set("k", "1"), db.set("k", "2"), db.delete("k"), db.append("k", "3"))
+        assert await db.get("k") == b"3"
+
+    run(cluster, body)
+
+
+def test_gathered_writes_apply_once_when_their_response_is_lost(cluster):
+    relay = Relay(cluster[0]).lose_responses_to("second", times=2)
+
+    async def body():
+        async with sw.aio.Client(relay.endpoint, timeout=PATIENCE) as db:
+            await db.set("first", "")
+            counted = await asyncio.gather(db.get("first"), *(db.increment("second") for _ in range(50)))
+            assert sorted(counted[1:]) == list(range(1, 51)) and relay.times == 0
+
+    asyncio.run(body())
+    assert cluster.cli("get", "second") == "50\n"
+
+
+def test_a_cancelled_call_leaves_the_others_of_its_request_alone(cluster):
+    async def body(db):
+        await db.set("k", "v")
+        cluster[0].pause()
+        tasks = [asyncio.ensure_future(db.get("k")) for _ in range(10)]
+        await asyncio.sleep(0.1)
+        tasks.pop(5).cancel()
+        await asyncio.sleep(0.1)
+        cluster[0].resume()
+        assert await asyncio.gather(*tasks) == [b"v"] * 9
 
     run(cluster, body)

@@ -20,6 +20,8 @@ CONSTANTS = {
     "Quotas for prefixes": "PrefixQuota.mostRules",
     "Prefix of a quota": "PrefixQuota.mostPrefixBytes",
     "Transaction nesting": "Transaction.maxDepth",
+    "Calls in a gathered request": "Codec+Gather.maxGatheredCalls",
+    "Gathered request, and the values in its response": "Codec+Gather.maxGatheredBytes",
     "Name of a lock or election": "Locks.longestName",
     "Requests in flight": "ReplicaLimits.maxRequests",
     "Costly requests per queue": "SchedulerLimits.mostWaiting",

@@ -48,6 +48,7 @@ class Connection:
         self.credentials = credentials
         self.opened_at = monotonic()
         self.heard_at = -math.inf
+        self.takes_gathered = True
         # TLS checks the authority.
         self.channel = runtime.channel(self, target, credentials, [*OPTIONS, ("grpc.default_authority", name)])
         self._methods: dict[str, Any] = {}

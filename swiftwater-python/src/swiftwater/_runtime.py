@@ -6,7 +6,7 @@ Both clients run the same coroutines. With `Threads`, an `await` blocks and neve
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from time import monotonic
 from typing import Any, Protocol, TypeVar
 
@@ -27,6 +27,8 @@ class Signal(Protocol):
 
 
 class Runtime(Protocol):
+    has_event_loop: bool
+
     def signal(self) -> Signal: ...
 
     def event(self, is_due: Callable[[], bool]) -> Any:
@@ -75,9 +77,14 @@ class Runtime(Protocol):
 class CallFailed(grpc.RpcError):
     """A failure that grpcio did not report itself."""
 
-    def __init__(self, code: grpc.StatusCode, details: str = "") -> None:
+    def __init__(self, code: grpc.StatusCode, details: str = "", trailers: Iterable[Any] | None = None) -> None:
         self._code = code
         self._details = details
+        self._trailers = tuple(trailers or ())
+
+    def copy(self) -> CallFailed:
+        """An exception collects a traceback, so tasks must not share one."""
+        return CallFailed(self._code, self._details, self._trailers)
 
     def code(self) -> grpc.StatusCode:
         return self._code
@@ -85,8 +92,8 @@ class CallFailed(grpc.RpcError):
     def details(self) -> str:
         return self._details
 
-    def trailing_metadata(self) -> tuple[()]:
-        return ()
+    def trailing_metadata(self) -> tuple[Any, ...]:
+        return self._trailers
 
 
 def seconds_until(deadline: float) -> float:

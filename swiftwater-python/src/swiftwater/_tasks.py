@@ -65,6 +65,8 @@ class TaskEvent(asyncio.Event):
 
 
 class Tasks:
+    has_event_loop = True
+
     def __init__(self) -> None:
         self._process = 0
         self._loop: asyncio.AbstractEventLoop | None = None

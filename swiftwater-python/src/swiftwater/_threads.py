@@ -76,6 +76,8 @@ def adapt_to_gevent() -> None:
 
 
 class Threads:
+    has_event_loop = False
+
     def __init__(self) -> None:
         self._process = os.getpid()
         self._uses_gevent = uses_gevent()

@@ -15,6 +15,7 @@ from ._connection import CLOSED_CHANNEL, Connection, Metadata, Stream, Watchdog
 from ._endpoint import Endpoint
 from ._errors import Error, LeaseLost, Refused, Unavailable
 from ._forks import PARENT
+from ._gather import Gatherer
 from ._retry import ATTEMPT_SECONDS, Kind, Retry, SessionExpired
 from ._runtime import Permits, Runtime, T
 from ._session import Session
@@ -25,6 +26,7 @@ from .v1 import kv_pb2 as kv
 
 # It gets a connection, a timeout and the caller's identity.
 Attempt = Callable[[Connection, float, Metadata], Awaitable[T]]
+Send = Callable[[Connection, str, Any, float, Metadata], Awaitable[Any]]
 # In an outage, closing waits this long for leases to be revoked.
 CLOSE_SECONDS = 10
 # More calls at once would only wait for this process, time out, and be taken for the member's silence.
@@ -81,6 +83,7 @@ class Transport:
         self._metadata = Cached(runtime, self._sign_in)
         self._session = Cached(runtime, self._open_session)
         self._places = Permits(runtime, CONCURRENT_CALLS)
+        self._send: Send = Gatherer().call if runtime.has_event_loop else Connection.call
         self._watchdog = Watchdog(runtime, self.closed)
         self._cleanups: weakref.WeakSet[Cleanup] = weakref.WeakSet()
         self._mutex = threading.RLock()
@@ -108,7 +111,8 @@ class Transport:
         return Retry(monotonic() + self.timeout, kind, patience)
 
     async def call(self, name: str, request: Any, retry: Retry | None = None) -> Any:
-        return await self._run_in_turn(lambda to, timeout, metadata: to.call(name, request, timeout, metadata), retry or self.retry())
+        retry = retry or self.retry()
+        return await self._run_in_turn(lambda to, timeout, metadata: self._send(to, name, request, timeout, metadata), retry)
 
     async def write(self, name: str, request: Any, retry: Retry | None = None) -> Any:
         self.check_usable()

@@ -19,6 +19,12 @@ public struct RateLimiter: Sendable {
         paidUntil = min(max(paidUntil, now) + cost, now + Self.longestDebt)
     }
 
+    /// Undoes `use`.
+    public mutating func refund(_ amount: UInt64, of rate: UInt64) {
+        guard rate > 0 else { return }
+        paidUntil = Instant(nanoseconds: paidUntil.nanoseconds - min(paidUntil.nanoseconds, amount * 1_000_000_000 / rate))
+    }
+
     /// It says no more than a new one would.
     public func isRested(at now: Instant) -> Bool { paidUntil <= now }
 }

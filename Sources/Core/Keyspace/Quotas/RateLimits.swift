@@ -102,6 +102,11 @@ public struct RateLimits: Sendable {
         return nil
     }
 
+    /// Undoes `admit`.
+    public mutating func refund(under rules: [Rule]) {
+        for rule in rules { used[rule]?.requests.refund(1, of: rule.requests) }
+    }
+
     /// A call has ended after `time`. A long stream has paid with its time.
     public mutating func charge(_ bytes: UInt64, over time: Interval, under rule: Rule, at now: Instant) {
         let seconds = time.nanoseconds / 1_000_000_000

@@ -127,6 +127,14 @@ public final class GRPCServer: @unchecked Sendable {
         Dictionary(uniqueKeysWithValues: core.methods.values.filter { $0.policy.access == .client }.map { ("\($0.path)", $0.statistics) })
     }
 
+    /// Counts a call that had no stream of its own. False if no method has this path.
+    public func countCall(of path: Bytes, _ code: StatusCode, _ time: Interval) -> Bool {
+        guard let method = core.methods[path] else { return false }
+        method.statistics.started += 1
+        method.statistics.durations.note(code, time)
+        return true
+    }
+
     /// The calls of these methods together.
     public func durations(of paths: [MethodPath]) -> Durations {
         paths.reduce(into: Durations()) { sum, path in

@@ -86,6 +86,9 @@ final class Throttle {
         if let (rule, since) = visit.charged { limits.charge(bytes, over: Loop.now - since, under: rule, at: Loop.now) }
     }
 
+    /// The visit was admitted, but its client has to repeat it.
+    func refund(_ visit: Visit) { limits.refund(under: visit.rules) }
+
     func sweep() { limits.sweep(at: Loop.now) }
 
     private func client(of visit: Visit) -> RateLimits.Client? {
@@ -100,6 +103,7 @@ final class Throttle {
 
     private func judge(_ visit: Visit, under rules: [RateLimits.Rule]) -> Dismissal? {
         if let dismissal = admit(under: rules) { return dismissal }
+        visit.rules = rules
         if visit.charged == nil, let rule = rules.last { visit.charged = (rule, Loop.now) }
         return nil
     }

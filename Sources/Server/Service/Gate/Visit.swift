@@ -23,6 +23,8 @@ public final class Visit {
     var awaitsThrottle = false
     /// The rule that its bytes count under, and since when.
     var charged: (rule: RateLimits.Rule, since: Instant)?
+    /// The rules that have counted it as a request.
+    var rules: [RateLimits.Rule] = []
     var isAdmitted = false
 
     /// Whether it gets a line in the audit trail, however it ends.
@@ -78,6 +80,15 @@ public final class Visit {
         part.isCounted = isCounted
         (part.isAdmitted, part.isAudited, part.notes) = (isAdmitted, isAudited, [subject])
         return part
+    }
+
+    /// One of the calls for data that this one carries.
+    func gathered(_ path: Bytes) -> Visit {
+        // Over HTTP, a verb precedes the path.
+        let verb = method[0..<method.withUnsafeBytes { $0.firstIndex(of: UInt8(ascii: "/")) ?? 0 }]
+        let visit = Visit(by: caller, named: name, from: peer, to: verb.isEmpty ? path : Bytes(joining: [verb, path]), .data)
+        visit.hasToken = hasToken
+        return visit
     }
 
     /// Calls are kept for later ones, and must not keep a value.

@@ -56,6 +56,14 @@ public final class CallRecord {
         counts[.bytesIn] = UInt64(bytes)
     }
 
+    /// For a call that another one carries.
+    func open(_ method: LoadName, beside carrier: CallRecord, bytes: Int) {
+        self.method = method
+        client = carrier.client
+        counts[.bytesIn] = UInt64(bytes)
+        isOpen = true
+    }
+
     // MARK: Keys
 
     func note(reading command: Command) {

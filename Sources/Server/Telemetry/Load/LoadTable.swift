@@ -3,7 +3,7 @@ import Keyspace
 import Wire
 
 /// A client, prefix or method. Tables compare only the id, so that counting a request touches no string.
-public struct LoadName {
+public struct LoadName: Sendable {
     /// Longer names are cut.
     static let mostBytes = 128
     /// Clients cannot choose names that collide.

@@ -30,6 +30,23 @@ class AppendResponse(_message.Message):
     revision: int
     def __init__(self, length: _Optional[int] = ..., revision: _Optional[int] = ...) -> None: ...
 
+class CallError(_message.Message):
+    __slots__ = ["code", "message", "trailers"]
+    class Trailer(_message.Message):
+        __slots__ = ["name", "value"]
+        NAME_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        name: str
+        value: str
+        def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    TRAILERS_FIELD_NUMBER: _ClassVar[int]
+    code: int
+    message: str
+    trailers: _containers.RepeatedCompositeFieldContainer[CallError.Trailer]
+    def __init__(self, code: _Optional[int] = ..., message: _Optional[str] = ..., trailers: _Optional[_Iterable[_Union[CallError.Trailer, _Mapping]]] = ...) -> None: ...
+
 class Change(_message.Message):
     __slots__ = ["created", "key", "lease", "previous", "revision", "type", "value", "version"]
     class Type(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
@@ -131,6 +148,48 @@ class DeleteResponse(_message.Message):
     previous: Value
     revision: int
     def __init__(self, previous: _Optional[_Union[Value, _Mapping]] = ..., revision: _Optional[int] = ...) -> None: ...
+
+class GatherRequest(_message.Message):
+    __slots__ = ["calls"]
+    CALLS_FIELD_NUMBER: _ClassVar[int]
+    calls: _containers.RepeatedCompositeFieldContainer[GatheredCall]
+    def __init__(self, calls: _Optional[_Iterable[_Union[GatheredCall, _Mapping]]] = ...) -> None: ...
+
+class GatherResponse(_message.Message):
+    __slots__ = ["results"]
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[GatheredResult]
+    def __init__(self, results: _Optional[_Iterable[_Union[GatheredResult, _Mapping]]] = ...) -> None: ...
+
+class GatheredCall(_message.Message):
+    __slots__ = ["append", "get", "increment", "set", "strlen"]
+    APPEND_FIELD_NUMBER: _ClassVar[int]
+    GET_FIELD_NUMBER: _ClassVar[int]
+    INCREMENT_FIELD_NUMBER: _ClassVar[int]
+    SET_FIELD_NUMBER: _ClassVar[int]
+    STRLEN_FIELD_NUMBER: _ClassVar[int]
+    append: AppendRequest
+    get: GetRequest
+    increment: IncrementRequest
+    set: SetRequest
+    strlen: StrlenRequest
+    def __init__(self, get: _Optional[_Union[GetRequest, _Mapping]] = ..., set: _Optional[_Union[SetRequest, _Mapping]] = ..., strlen: _Optional[_Union[StrlenRequest, _Mapping]] = ..., append: _Optional[_Union[AppendRequest, _Mapping]] = ..., increment: _Optional[_Union[IncrementRequest, _Mapping]] = ...) -> None: ...
+
+class GatheredResult(_message.Message):
+    __slots__ = ["append", "error", "get", "increment", "set", "strlen"]
+    APPEND_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    GET_FIELD_NUMBER: _ClassVar[int]
+    INCREMENT_FIELD_NUMBER: _ClassVar[int]
+    SET_FIELD_NUMBER: _ClassVar[int]
+    STRLEN_FIELD_NUMBER: _ClassVar[int]
+    append: AppendResponse
+    error: CallError
+    get: GetResponse
+    increment: IncrementResponse
+    set: SetResponse
+    strlen: StrlenResponse
+    def __init__(self, error: _Optional[_Union[CallError, _Mapping]] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., set: _Optional[_Union[SetResponse, _Mapping]] = ..., strlen: _Optional[_Union[StrlenResponse, _Mapping]] = ..., append: _Optional[_Union[AppendResponse, _Mapping]] = ..., increment: _Optional[_Union[IncrementResponse, _Mapping]] = ...) -> None: ...
 
 class GetRequest(_message.Message):
     __slots__ = ["at_revision", "consistency", "key"]

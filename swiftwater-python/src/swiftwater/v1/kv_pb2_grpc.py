@@ -64,6 +64,11 @@ class KVStub(object):
                 request_serializer=swiftwater_dot_v1_dot_kv__pb2.TransactRequest.SerializeToString,
                 response_deserializer=swiftwater_dot_v1_dot_kv__pb2.TransactResponse.FromString,
                 )
+        self.Gather = channel.unary_unary(
+                '/swiftwater.v1.KV/Gather',
+                request_serializer=swiftwater_dot_v1_dot_kv__pb2.GatherRequest.SerializeToString,
+                response_deserializer=swiftwater_dot_v1_dot_kv__pb2.GatherResponse.FromString,
+                )
         self.Watch = channel.unary_stream(
                 '/swiftwater.v1.KV/Watch',
                 request_serializer=swiftwater_dot_v1_dot_kv__pb2.WatchRequest.SerializeToString,
@@ -165,6 +170,15 @@ class KVServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Gather(self, request, context):
+        """Carries up to 256 independent calls in a message of up to 64 KiB, which costs the client far less than a stream for each. They are
+        not a transaction: each has its own result, log entry, `request_id`, rights, rate and audit line. The response waits for the
+        slowest call, so send reads apart from writes. An error of the whole call applies to each of them.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Watch(self, request, context):
         """Tells of changes as they happen, or from a revision of the past on: in order, each once, all of one revision together. Any
         member serves it from its own store. The first message comes at once. To go on after a stream has ended, with any member: ask for
@@ -242,6 +256,11 @@ def add_KVServicer_to_server(servicer, server):
                     servicer.Transact,
                     request_deserializer=swiftwater_dot_v1_dot_kv__pb2.TransactRequest.FromString,
                     response_serializer=swiftwater_dot_v1_dot_kv__pb2.TransactResponse.SerializeToString,
+            ),
+            'Gather': grpc.unary_unary_rpc_method_handler(
+                    servicer.Gather,
+                    request_deserializer=swiftwater_dot_v1_dot_kv__pb2.GatherRequest.FromString,
+                    response_serializer=swiftwater_dot_v1_dot_kv__pb2.GatherResponse.SerializeToString,
             ),
             'Watch': grpc.unary_stream_rpc_method_handler(
                     servicer.Watch,
@@ -435,6 +454,23 @@ class KV(object):
         return grpc.experimental.unary_unary(request, target, '/swiftwater.v1.KV/Transact',
             swiftwater_dot_v1_dot_kv__pb2.TransactRequest.SerializeToString,
             swiftwater_dot_v1_dot_kv__pb2.TransactResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Gather(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/swiftwater.v1.KV/Gather',
+            swiftwater_dot_v1_dot_kv__pb2.GatherRequest.SerializeToString,
+            swiftwater_dot_v1_dot_kv__pb2.GatherResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

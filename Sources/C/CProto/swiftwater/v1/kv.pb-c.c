@@ -1402,6 +1402,237 @@ void   swiftwater__v1__operation_result__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__operation_result__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__gather_request__init
+                     (Swiftwater__V1__GatherRequest         *message)
+{
+  static const Swiftwater__V1__GatherRequest init_value = SWIFTWATER__V1__GATHER_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__gather_request__get_packed_size
+                     (const Swiftwater__V1__GatherRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gather_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__gather_request__pack
+                     (const Swiftwater__V1__GatherRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gather_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__gather_request__pack_to_buffer
+                     (const Swiftwater__V1__GatherRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gather_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__GatherRequest *
+       swiftwater__v1__gather_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__GatherRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__gather_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__gather_request__free_unpacked
+                     (Swiftwater__V1__GatherRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__gather_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__gathered_call__init
+                     (Swiftwater__V1__GatheredCall         *message)
+{
+  static const Swiftwater__V1__GatheredCall init_value = SWIFTWATER__V1__GATHERED_CALL__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__gathered_call__get_packed_size
+                     (const Swiftwater__V1__GatheredCall *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gathered_call__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__gathered_call__pack
+                     (const Swiftwater__V1__GatheredCall *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gathered_call__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__gathered_call__pack_to_buffer
+                     (const Swiftwater__V1__GatheredCall *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gathered_call__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__GatheredCall *
+       swiftwater__v1__gathered_call__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__GatheredCall *)
+     protobuf_c_message_unpack (&swiftwater__v1__gathered_call__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__gathered_call__free_unpacked
+                     (Swiftwater__V1__GatheredCall *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__gathered_call__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__gather_response__init
+                     (Swiftwater__V1__GatherResponse         *message)
+{
+  static const Swiftwater__V1__GatherResponse init_value = SWIFTWATER__V1__GATHER_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__gather_response__get_packed_size
+                     (const Swiftwater__V1__GatherResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gather_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__gather_response__pack
+                     (const Swiftwater__V1__GatherResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gather_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__gather_response__pack_to_buffer
+                     (const Swiftwater__V1__GatherResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gather_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__GatherResponse *
+       swiftwater__v1__gather_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__GatherResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__gather_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__gather_response__free_unpacked
+                     (Swiftwater__V1__GatherResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__gather_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__gathered_result__init
+                     (Swiftwater__V1__GatheredResult         *message)
+{
+  static const Swiftwater__V1__GatheredResult init_value = SWIFTWATER__V1__GATHERED_RESULT__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__gathered_result__get_packed_size
+                     (const Swiftwater__V1__GatheredResult *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gathered_result__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__gathered_result__pack
+                     (const Swiftwater__V1__GatheredResult *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gathered_result__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__gathered_result__pack_to_buffer
+                     (const Swiftwater__V1__GatheredResult *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__gathered_result__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__GatheredResult *
+       swiftwater__v1__gathered_result__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__GatheredResult *)
+     protobuf_c_message_unpack (&swiftwater__v1__gathered_result__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__gathered_result__free_unpacked
+                     (Swiftwater__V1__GatheredResult *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__gathered_result__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__call_error__trailer__init
+                     (Swiftwater__V1__CallError__Trailer         *message)
+{
+  static const Swiftwater__V1__CallError__Trailer init_value = SWIFTWATER__V1__CALL_ERROR__TRAILER__INIT;
+  *message = init_value;
+}
+void   swiftwater__v1__call_error__init
+                     (Swiftwater__V1__CallError         *message)
+{
+  static const Swiftwater__V1__CallError init_value = SWIFTWATER__V1__CALL_ERROR__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__call_error__get_packed_size
+                     (const Swiftwater__V1__CallError *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__call_error__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__call_error__pack
+                     (const Swiftwater__V1__CallError *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__call_error__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__call_error__pack_to_buffer
+                     (const Swiftwater__V1__CallError *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__call_error__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__CallError *
+       swiftwater__v1__call_error__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__CallError *)
+     protobuf_c_message_unpack (&swiftwater__v1__call_error__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__call_error__free_unpacked
+                     (Swiftwater__V1__CallError *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__call_error__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__watch_request__init
                      (Swiftwater__V1__WatchRequest         *message)
 {
@@ -4165,6 +4396,394 @@ const ProtobufCMessageDescriptor swiftwater__v1__operation_result__descriptor =
   swiftwater__v1__operation_result__field_indices_by_name,
   1,  swiftwater__v1__operation_result__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__operation_result__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__gather_request__field_descriptors[1] =
+{
+  {
+    "calls",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatherRequest, n_calls),
+    offsetof(Swiftwater__V1__GatherRequest, calls),
+    &swiftwater__v1__gathered_call__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__gather_request__field_indices_by_name[] = {
+  0,   /* field[0] = calls */
+};
+static const ProtobufCIntRange swiftwater__v1__gather_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__gather_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.GatherRequest",
+  "GatherRequest",
+  "Swiftwater__V1__GatherRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__GatherRequest),
+  1,
+  swiftwater__v1__gather_request__field_descriptors,
+  swiftwater__v1__gather_request__field_indices_by_name,
+  1,  swiftwater__v1__gather_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__gather_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__gathered_call__field_descriptors[5] =
+{
+  {
+    "get",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredCall, request_case),
+    offsetof(Swiftwater__V1__GatheredCall, get),
+    &swiftwater__v1__get_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "set",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredCall, request_case),
+    offsetof(Swiftwater__V1__GatheredCall, set),
+    &swiftwater__v1__set_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "strlen",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredCall, request_case),
+    offsetof(Swiftwater__V1__GatheredCall, strlen),
+    &swiftwater__v1__strlen_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "append",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredCall, request_case),
+    offsetof(Swiftwater__V1__GatheredCall, append),
+    &swiftwater__v1__append_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "increment",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredCall, request_case),
+    offsetof(Swiftwater__V1__GatheredCall, increment),
+    &swiftwater__v1__increment_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__gathered_call__field_indices_by_name[] = {
+  3,   /* field[3] = append */
+  0,   /* field[0] = get */
+  4,   /* field[4] = increment */
+  1,   /* field[1] = set */
+  2,   /* field[2] = strlen */
+};
+static const ProtobufCIntRange swiftwater__v1__gathered_call__number_ranges[3 + 1] =
+{
+  { 2, 0 },
+  { 6, 3 },
+  { 11, 4 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__gathered_call__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.GatheredCall",
+  "GatheredCall",
+  "Swiftwater__V1__GatheredCall",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__GatheredCall),
+  5,
+  swiftwater__v1__gathered_call__field_descriptors,
+  swiftwater__v1__gathered_call__field_indices_by_name,
+  3,  swiftwater__v1__gathered_call__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__gathered_call__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__gather_response__field_descriptors[1] =
+{
+  {
+    "results",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatherResponse, n_results),
+    offsetof(Swiftwater__V1__GatherResponse, results),
+    &swiftwater__v1__gathered_result__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__gather_response__field_indices_by_name[] = {
+  0,   /* field[0] = results */
+};
+static const ProtobufCIntRange swiftwater__v1__gather_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__gather_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.GatherResponse",
+  "GatherResponse",
+  "Swiftwater__V1__GatherResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__GatherResponse),
+  1,
+  swiftwater__v1__gather_response__field_descriptors,
+  swiftwater__v1__gather_response__field_indices_by_name,
+  1,  swiftwater__v1__gather_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__gather_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__gathered_result__field_descriptors[6] =
+{
+  {
+    "error",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredResult, response_case),
+    offsetof(Swiftwater__V1__GatheredResult, error),
+    &swiftwater__v1__call_error__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "get",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredResult, response_case),
+    offsetof(Swiftwater__V1__GatheredResult, get),
+    &swiftwater__v1__get_response__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "set",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredResult, response_case),
+    offsetof(Swiftwater__V1__GatheredResult, set),
+    &swiftwater__v1__set_response__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "strlen",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredResult, response_case),
+    offsetof(Swiftwater__V1__GatheredResult, strlen),
+    &swiftwater__v1__strlen_response__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "append",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredResult, response_case),
+    offsetof(Swiftwater__V1__GatheredResult, append),
+    &swiftwater__v1__append_response__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "increment",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredResult, response_case),
+    offsetof(Swiftwater__V1__GatheredResult, increment),
+    &swiftwater__v1__increment_response__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__gathered_result__field_indices_by_name[] = {
+  4,   /* field[4] = append */
+  0,   /* field[0] = error */
+  1,   /* field[1] = get */
+  5,   /* field[5] = increment */
+  2,   /* field[2] = set */
+  3,   /* field[3] = strlen */
+};
+static const ProtobufCIntRange swiftwater__v1__gathered_result__number_ranges[3 + 1] =
+{
+  { 1, 0 },
+  { 6, 4 },
+  { 11, 5 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__gathered_result__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.GatheredResult",
+  "GatheredResult",
+  "Swiftwater__V1__GatheredResult",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__GatheredResult),
+  6,
+  swiftwater__v1__gathered_result__field_descriptors,
+  swiftwater__v1__gathered_result__field_indices_by_name,
+  3,  swiftwater__v1__gathered_result__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__gathered_result__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__call_error__trailer__field_descriptors[2] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__CallError__Trailer, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__CallError__Trailer, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__call_error__trailer__field_indices_by_name[] = {
+  0,   /* field[0] = name */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange swiftwater__v1__call_error__trailer__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__call_error__trailer__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.CallError.Trailer",
+  "Trailer",
+  "Swiftwater__V1__CallError__Trailer",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__CallError__Trailer),
+  2,
+  swiftwater__v1__call_error__trailer__field_descriptors,
+  swiftwater__v1__call_error__trailer__field_indices_by_name,
+  1,  swiftwater__v1__call_error__trailer__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__call_error__trailer__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__call_error__field_descriptors[3] =
+{
+  {
+    "code",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__CallError, code),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "message",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__CallError, message),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "trailers",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__CallError, n_trailers),
+    offsetof(Swiftwater__V1__CallError, trailers),
+    &swiftwater__v1__call_error__trailer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__call_error__field_indices_by_name[] = {
+  0,   /* field[0] = code */
+  1,   /* field[1] = message */
+  2,   /* field[2] = trailers */
+};
+static const ProtobufCIntRange swiftwater__v1__call_error__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__call_error__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.CallError",
+  "CallError",
+  "Swiftwater__V1__CallError",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__CallError),
+  3,
+  swiftwater__v1__call_error__field_descriptors,
+  swiftwater__v1__call_error__field_indices_by_name,
+  1,  swiftwater__v1__call_error__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__call_error__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue swiftwater__v1__watch_request__only__enum_values_by_number[3] =

@@ -46,6 +46,12 @@ typedef struct Swiftwater__V1__KeySpan Swiftwater__V1__KeySpan;
 typedef struct Swiftwater__V1__Operation Swiftwater__V1__Operation;
 typedef struct Swiftwater__V1__TransactResponse Swiftwater__V1__TransactResponse;
 typedef struct Swiftwater__V1__OperationResult Swiftwater__V1__OperationResult;
+typedef struct Swiftwater__V1__GatherRequest Swiftwater__V1__GatherRequest;
+typedef struct Swiftwater__V1__GatheredCall Swiftwater__V1__GatheredCall;
+typedef struct Swiftwater__V1__GatherResponse Swiftwater__V1__GatherResponse;
+typedef struct Swiftwater__V1__GatheredResult Swiftwater__V1__GatheredResult;
+typedef struct Swiftwater__V1__CallError Swiftwater__V1__CallError;
+typedef struct Swiftwater__V1__CallError__Trailer Swiftwater__V1__CallError__Trailer;
 typedef struct Swiftwater__V1__WatchRequest Swiftwater__V1__WatchRequest;
 typedef struct Swiftwater__V1__WatchResponse Swiftwater__V1__WatchResponse;
 typedef struct Swiftwater__V1__ProgressRequest Swiftwater__V1__ProgressRequest;
@@ -905,6 +911,123 @@ struct  Swiftwater__V1__OperationResult
     , SWIFTWATER__V1__OPERATION_RESULT__RESPONSE__NOT_SET, {0} }
 
 
+struct  Swiftwater__V1__GatherRequest
+{
+  ProtobufCMessage base;
+  size_t n_calls;
+  Swiftwater__V1__GatheredCall **calls;
+};
+#define SWIFTWATER__V1__GATHER_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__gather_request__descriptor) \
+    , 0,NULL }
+
+
+typedef enum {
+  SWIFTWATER__V1__GATHERED_CALL__REQUEST__NOT_SET = 0,
+  SWIFTWATER__V1__GATHERED_CALL__REQUEST_GET = 2,
+  SWIFTWATER__V1__GATHERED_CALL__REQUEST_SET = 3,
+  SWIFTWATER__V1__GATHERED_CALL__REQUEST_STRLEN = 4,
+  SWIFTWATER__V1__GATHERED_CALL__REQUEST_APPEND = 6,
+  SWIFTWATER__V1__GATHERED_CALL__REQUEST_INCREMENT = 11
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__GATHERED_CALL__REQUEST__CASE)
+} Swiftwater__V1__GatheredCall__RequestCase;
+
+struct  Swiftwater__V1__GatheredCall
+{
+  ProtobufCMessage base;
+  Swiftwater__V1__GatheredCall__RequestCase request_case;
+  union {
+    Swiftwater__V1__GetRequest *get;
+    /*
+     * Not with `with_previous`.
+     */
+    Swiftwater__V1__SetRequest *set;
+    Swiftwater__V1__StrlenRequest *strlen;
+    Swiftwater__V1__AppendRequest *append;
+    Swiftwater__V1__IncrementRequest *increment;
+  };
+};
+#define SWIFTWATER__V1__GATHERED_CALL__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__gathered_call__descriptor) \
+    , SWIFTWATER__V1__GATHERED_CALL__REQUEST__NOT_SET, {0} }
+
+
+struct  Swiftwater__V1__GatherResponse
+{
+  ProtobufCMessage base;
+  /*
+   * One for each call, in the same order.
+   */
+  size_t n_results;
+  Swiftwater__V1__GatheredResult **results;
+};
+#define SWIFTWATER__V1__GATHER_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__gather_response__descriptor) \
+    , 0,NULL }
+
+
+typedef enum {
+  SWIFTWATER__V1__GATHERED_RESULT__RESPONSE__NOT_SET = 0,
+  SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_ERROR = 1,
+  SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_GET = 2,
+  SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_SET = 3,
+  SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_STRLEN = 4,
+  SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_APPEND = 6,
+  SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_INCREMENT = 11
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__GATHERED_RESULT__RESPONSE__CASE)
+} Swiftwater__V1__GatheredResult__ResponseCase;
+
+struct  Swiftwater__V1__GatheredResult
+{
+  ProtobufCMessage base;
+  Swiftwater__V1__GatheredResult__ResponseCase response_case;
+  union {
+    Swiftwater__V1__CallError *error;
+    Swiftwater__V1__GetResponse *get;
+    Swiftwater__V1__SetResponse *set;
+    Swiftwater__V1__StrlenResponse *strlen;
+    Swiftwater__V1__AppendResponse *append;
+    Swiftwater__V1__IncrementResponse *increment;
+  };
+};
+#define SWIFTWATER__V1__GATHERED_RESULT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__gathered_result__descriptor) \
+    , SWIFTWATER__V1__GATHERED_RESULT__RESPONSE__NOT_SET, {0} }
+
+
+struct  Swiftwater__V1__CallError__Trailer
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData name;
+  ProtobufCBinaryData value;
+};
+#define SWIFTWATER__V1__CALL_ERROR__TRAILER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__call_error__trailer__descriptor) \
+    , {0,NULL}, {0,NULL} }
+
+
+/*
+ * The status with which the call would have ended alone.
+ */
+struct  Swiftwater__V1__CallError
+{
+  ProtobufCMessage base;
+  /*
+   * A status code of gRPC.
+   */
+  uint32_t code;
+  ProtobufCBinaryData message;
+  /*
+   * Such as `swiftwater-reason` and `swiftwater-not-applied`.
+   */
+  size_t n_trailers;
+  Swiftwater__V1__CallError__Trailer **trailers;
+};
+#define SWIFTWATER__V1__CALL_ERROR__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__call_error__descriptor) \
+    , 0, {0,NULL}, 0,NULL }
+
+
 typedef enum {
   SWIFTWATER__V1__WATCH_REQUEST__KEYS__NOT_SET = 0,
   SWIFTWATER__V1__WATCH_REQUEST__KEYS_KEY = 1,
@@ -1665,6 +1788,104 @@ Swiftwater__V1__OperationResult *
 void   swiftwater__v1__operation_result__free_unpacked
                      (Swiftwater__V1__OperationResult *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__GatherRequest methods */
+void   swiftwater__v1__gather_request__init
+                     (Swiftwater__V1__GatherRequest         *message);
+size_t swiftwater__v1__gather_request__get_packed_size
+                     (const Swiftwater__V1__GatherRequest   *message);
+size_t swiftwater__v1__gather_request__pack
+                     (const Swiftwater__V1__GatherRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__gather_request__pack_to_buffer
+                     (const Swiftwater__V1__GatherRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__GatherRequest *
+       swiftwater__v1__gather_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__gather_request__free_unpacked
+                     (Swiftwater__V1__GatherRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__GatheredCall methods */
+void   swiftwater__v1__gathered_call__init
+                     (Swiftwater__V1__GatheredCall         *message);
+size_t swiftwater__v1__gathered_call__get_packed_size
+                     (const Swiftwater__V1__GatheredCall   *message);
+size_t swiftwater__v1__gathered_call__pack
+                     (const Swiftwater__V1__GatheredCall   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__gathered_call__pack_to_buffer
+                     (const Swiftwater__V1__GatheredCall   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__GatheredCall *
+       swiftwater__v1__gathered_call__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__gathered_call__free_unpacked
+                     (Swiftwater__V1__GatheredCall *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__GatherResponse methods */
+void   swiftwater__v1__gather_response__init
+                     (Swiftwater__V1__GatherResponse         *message);
+size_t swiftwater__v1__gather_response__get_packed_size
+                     (const Swiftwater__V1__GatherResponse   *message);
+size_t swiftwater__v1__gather_response__pack
+                     (const Swiftwater__V1__GatherResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__gather_response__pack_to_buffer
+                     (const Swiftwater__V1__GatherResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__GatherResponse *
+       swiftwater__v1__gather_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__gather_response__free_unpacked
+                     (Swiftwater__V1__GatherResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__GatheredResult methods */
+void   swiftwater__v1__gathered_result__init
+                     (Swiftwater__V1__GatheredResult         *message);
+size_t swiftwater__v1__gathered_result__get_packed_size
+                     (const Swiftwater__V1__GatheredResult   *message);
+size_t swiftwater__v1__gathered_result__pack
+                     (const Swiftwater__V1__GatheredResult   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__gathered_result__pack_to_buffer
+                     (const Swiftwater__V1__GatheredResult   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__GatheredResult *
+       swiftwater__v1__gathered_result__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__gathered_result__free_unpacked
+                     (Swiftwater__V1__GatheredResult *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__CallError__Trailer methods */
+void   swiftwater__v1__call_error__trailer__init
+                     (Swiftwater__V1__CallError__Trailer         *message);
+/* Swiftwater__V1__CallError methods */
+void   swiftwater__v1__call_error__init
+                     (Swiftwater__V1__CallError         *message);
+size_t swiftwater__v1__call_error__get_packed_size
+                     (const Swiftwater__V1__CallError   *message);
+size_t swiftwater__v1__call_error__pack
+                     (const Swiftwater__V1__CallError   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__call_error__pack_to_buffer
+                     (const Swiftwater__V1__CallError   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__CallError *
+       swiftwater__v1__call_error__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__call_error__free_unpacked
+                     (Swiftwater__V1__CallError *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__WatchRequest methods */
 void   swiftwater__v1__watch_request__init
                      (Swiftwater__V1__WatchRequest         *message);
@@ -1893,6 +2114,24 @@ typedef void (*Swiftwater__V1__TransactResponse_Closure)
 typedef void (*Swiftwater__V1__OperationResult_Closure)
                  (const Swiftwater__V1__OperationResult *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__GatherRequest_Closure)
+                 (const Swiftwater__V1__GatherRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__GatheredCall_Closure)
+                 (const Swiftwater__V1__GatheredCall *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__GatherResponse_Closure)
+                 (const Swiftwater__V1__GatherResponse *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__GatheredResult_Closure)
+                 (const Swiftwater__V1__GatheredResult *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__CallError__Trailer_Closure)
+                 (const Swiftwater__V1__CallError__Trailer *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__CallError_Closure)
+                 (const Swiftwater__V1__CallError *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__WatchRequest_Closure)
                  (const Swiftwater__V1__WatchRequest *message,
                   void *closure_data);
@@ -1953,6 +2192,12 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__key_span__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__operation__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__transact_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__operation_result__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__gather_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__gathered_call__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__gather_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__gathered_result__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__call_error__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__call_error__trailer__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__watch_request__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__watch_request__only__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__watch_response__descriptor;
