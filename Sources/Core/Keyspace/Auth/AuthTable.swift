@@ -147,16 +147,13 @@ public struct AuthTable: Equatable, Sendable {
             }
             return
         case .grant(let permission):
-            if let place = role.permissions.firstIndex(where: { $0.keys == permission.keys }) {
-                role.permissions[place] = permission
-            } else {
-                try checkRoom(for: permission.keys, in: role, at: level)
-                role.permissions.insert(
-                    permission, at: role.permissions.partitionPoint { $0.keys.bounds.start > permission.keys.bounds.start })
-            }
+            if role.place(of: permission.keys) == nil { try checkRoom(for: permission.keys, in: role, at: level) }
+            // Otherwise each grant would copy all permissions.
+            rolesByName[name] = nil
+            role.grant(permission)
         case .revoke(let keys):
-            guard let place = role.permissions.firstIndex(where: { $0.keys == keys }) else { throw .permissionNotGranted }
-            role.permissions.remove(at: place)
+            guard let place = role.place(of: keys) else { throw .permissionNotGranted }
+            role.revoke(at: place)
         case .administer(let administers): role.administers = administers
         }
         rolesByName[name] = role

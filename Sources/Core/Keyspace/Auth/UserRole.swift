@@ -19,12 +19,31 @@ public struct UserRole: Equatable, Sendable {
     /// May change the members and the history: `Right.administer`.
     public var administers: Bool
     /// As they were granted, in the order of their first keys.
-    public var permissions: [Permission] { didSet { merge() } }
+    public private(set) var permissions: [Permission]
     private(set) var readable = KeySpans()
     private(set) var writable = KeySpans()
 
     public init(_ name: Bytes, administers: Bool = false, permissions: [Permission] = []) {
         (self.name, self.administers, self.permissions) = (name, administers, permissions)
+        merge()
+    }
+
+    func place(of keys: KeyRange) -> Int? { permissions.firstIndex { $0.keys == keys } }
+
+    /// Replaces the permission for the same keys, if there is one.
+    mutating func grant(_ permission: Permission) {
+        if let place = place(of: permission.keys) {
+            permissions[place] = permission
+            return merge()
+        }
+        let start = permission.keys.bounds.start
+        permissions.insert(permission, at: permissions.partitionPoint { $0.keys.bounds.start > start })
+        if permission.kind != .write { readable.insert(permission.keys.bounds) }
+        if permission.kind != .read { writable.insert(permission.keys.bounds) }
+    }
+
+    mutating func revoke(at place: Int) {
+        permissions.remove(at: place)
         merge()
     }
 
@@ -45,13 +64,22 @@ struct KeySpans: Equatable, Sendable {
     private var spans: [Span] = []
 
     init(_ ranges: [KeyRange] = []) {
-        for (start, end) in ranges.map(\.bounds).sorted(by: { $0.start < $1.start }) {
-            guard let last = spans.last, last.end.map({ start <= $0 }) ?? true else {
-                spans.append(Span(start: start, end: end))
-                continue
-            }
-            spans[spans.count - 1].end = last.end.flatMap { known in end.map { max(known, $0) } }
+        for bounds in ranges.map(\.bounds).sorted(by: { $0.start < $1.start }) { insert(bounds) }
+    }
+
+    /// Joins the spans that the range overlaps or touches.
+    mutating func insert(_ range: (start: Bytes, end: Bytes?)) {
+        let (start, end) = range
+        // A role from etcd may have an empty range.
+        guard end.map({ start < $0 }) ?? true else { return }
+        let first = spans.partitionPoint { $0.end.map { start <= $0 } ?? true }
+        let touched = first..<max(first, spans.partitionPoint { span in end.map { $0 < span.start } ?? false })
+        var joined = Span(start: start, end: end)
+        if let last = touched.last {
+            joined.start = min(start, spans[first].start)
+            joined.end = spans[last].end.flatMap { known in end.map { max(known, $0) } }
         }
+        spans.replaceSubrange(touched, with: [joined])
     }
 
     func overlaps(prefix: Bytes) -> Bool {
