@@ -103,6 +103,20 @@ private enum Reference: Decodable, Equatable {
         }
     }
 
+    @Test func `a byte is escaped alike at every place of a long string`() {
+        func escaped(_ bytes: [UInt8]) -> [UInt8] {
+            var writer = ByteWriter()
+            Bytes(bytes).withSpan { JSONText.write(escaping: $0, into: &writer) }
+            return writer.finish().array
+        }
+        for byte in 0...UInt8.max {
+            for place in 0..<20 {
+                let text = (0..<20).map { $0 == place ? byte : [0x20, 0x7e, 0xc3][Int(byte) % 3] }
+                #expect(escaped(text) == text.flatMap { escaped([$0]) })
+            }
+        }
+    }
+
     @Test func `every chunking gives the same value, or the same failure at the same place`() {
         var samples = Samples(seed: 2)
         for round in 0..<600 {

@@ -31,6 +31,28 @@ import Wire
         #expect(text.elementsEqual(JSONText.array(items.map(JSONText.string)).text.utf8))
     }
 
+    @Test(arguments: [1, 1_000, 64 << 10], [false, true])
+    func `entries are written as their objects would be`(limit: Int, withValues: Bool) throws {
+        let parts: [Bytes] = ["a\"b", Bytes(utf8: String(repeating: "é", count: 9_000)), [0xff]]
+        let values = parts.map(Value.data) + [.list(["x", "y"])]
+        let entries = parts.flatMap { key in
+            values.map { KeyEntry(key: key, value: $0, created: 1, modified: .max, version: 3, lease: UInt64($0.size % 2)) }
+        }
+        let objects = entries.map { entry -> JSONObject in
+            [
+                "key": entry.key, "value": withValues ? entry.value : nil, "created": 1, "revision": entry.modified, "version": 3,
+                "lease": entry.lease == 0 ? nil : entry.lease,
+            ]
+        }
+        var (stream, text) = (JSONStream(.entries(entries, withValues: withValues)), [UInt8]())
+        while !stream.isFinished { text += stream.next(upTo: limit).array }
+        let written = try JSONText(reading: Bytes(text)).items { $0 }
+        let expected = try JSONText(reading: objects.json.text).items { $0 }
+        for name in ["key", "value", "created", "revision", "version", "lease"] {
+            #expect(written.map { $0[name]?.text } == expected.map { $0[name]?.text })
+        }
+    }
+
     @Test(arguments: [1, 1_000, 64 << 10])
     func `a range that comes in parts becomes one object, in etcd's order`(limit: Int) throws {
         let type = try #require(Schema.etcd.calls["/etcdserverpb.KV/Range"]).answer

@@ -66,12 +66,28 @@ public enum JSONText: Sendable {
         // Each byte's form is stored as a whole word, and the next one overwrites what is too much.
         let start = writer.reserve(6 * utf8.byteCount + 8)
         var end = start
-        for place in utf8.byteOffsets {
-            let (word, count) = forms[Int(utf8.unsafeLoad(fromUncheckedByteOffset: place, as: UInt8.self))]
-            end.storeBytes(of: word.littleEndian, as: UInt64.self)
-            end += count
+        for first in stride(from: 0, to: utf8.byteCount, by: 8) {
+            let eight = first + 8 <= utf8.byteCount ? utf8.unsafeLoadUnaligned(fromUncheckedByteOffset: first, as: UInt64.self) : 0
+            if !needsEscape(eight) {
+                end.storeBytes(of: eight, as: UInt64.self)
+                end += 8
+                continue
+            }
+            for place in first..<min(first + 8, utf8.byteCount) {
+                let (word, count) = forms[Int(utf8.unsafeLoad(fromUncheckedByteOffset: place, as: UInt8.self))]
+                end.storeBytes(of: word.littleEndian, as: UInt64.self)
+                end += count
+            }
         }
         writer.end += end - start
+    }
+
+    /// Whether one of eight bytes is a control character, a quote or a backslash (Anderson, "Bit Twiddling Hacks": hasless).
+    private static func needsEscape(_ bytes: UInt64) -> Bool {
+        let ones: UInt64 = 0x0101_0101_0101_0101
+        func below(_ limit: UInt64, in word: UInt64) -> UInt64 { (word &- ones &* limit) & ~word }
+        func equal(_ byte: UInt64) -> UInt64 { below(1, in: bytes ^ (ones &* byte)) }
+        return (below(0x20, in: bytes) | equal(0x22) | equal(0x5c) | equal(0x7f)) & (ones &* 0x80) != 0
     }
 
     /// By byte: what stands for it, first byte lowest.

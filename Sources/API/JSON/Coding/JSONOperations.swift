@@ -12,15 +12,9 @@ extension Value: JSONReadable, JSONWritable {
     }
 
     var json: JSONOutput {
-        let (name, value) = member
-        return .object([name: value])
-    }
-
-    /// The only member of its object.
-    var member: (name: String, value: JSONOutput) {
         switch self {
-        case .data(let bytes): ("data", bytes.json)
-        case .list(let items): ("list", items.json)
+        case .data(let bytes): .object(["data": bytes])
+        case .list(let items): .object(["list": items])
         }
     }
 }

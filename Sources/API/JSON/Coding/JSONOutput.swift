@@ -11,8 +11,8 @@ enum JSONOutput: Sendable {
     case array(@Sendable () -> AnyIterator<JSONOutput>)
     /// An array of strings. A list may have a million, so it has a faster path.
     case list(ItemList)
-    /// A key with all that is known of it. A page has up to 10,000, so this has a faster path too.
-    case entry(KeyEntry, withValue: Bool)
+    /// An array of keys with all that is known of them. A page has up to 10,000, so this has a faster path too.
+    case entries([KeyEntry], withValues: Bool)
     case object(JSONObject)
 
     static func each<Items: Sequence & Sendable>(_ items: Items, _ item: @escaping @Sendable (Items.Element) -> some JSONWritable) -> Self {

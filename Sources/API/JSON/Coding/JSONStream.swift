@@ -9,6 +9,7 @@ struct JSONStream {
         case name(String, isFirst: Bool)
         case items(AnyIterator<JSONOutput>, isFirst: Bool)
         case strings(ItemList.Iterator, isFirst: Bool)
+        case entries([KeyEntry], from: Int, withValues: Bool)
         /// The rest of a string whose opening quote is written.
         case characters(Bytes, asBase64: Bool)
     }
@@ -40,6 +41,7 @@ struct JSONStream {
                 steps.append(.items(items, isFirst: false))
                 begin(item, &text)
             case .strings(let items, let isFirst): write(items, isFirst: isFirst, &text, upTo: limit)
+            case .entries(let entries, let first, let withValues): write(entries, from: first, withValues: withValues, &text, upTo: limit)
             case .characters(let rest, let asBase64): write(rest, asBase64: asBase64, &text)
             }
         }
@@ -61,7 +63,9 @@ struct JSONStream {
         case .list(let items):
             text.write(UInt8(ascii: "["))
             steps += [.punctuation("]"), .strings(items.makeIterator(), isFirst: true)]
-        case .entry(let entry, let withValue): begin(entry, withValue: withValue, &text)
+        case .entries(let entries, let withValues):
+            text.write(UInt8(ascii: "["))
+            steps += [.punctuation("]"), .entries(entries, from: 0, withValues: withValues)]
         case .object(let object):
             text.write(UInt8(ascii: "{"))
             steps.append(.punctuation("}"))
@@ -72,24 +76,42 @@ struct JSONStream {
         }
     }
 
-    private mutating func begin(_ entry: KeyEntry, withValue: Bool, _ text: inout ByteWriter) {
-        func write(_ name: String, _ number: UInt64) {
-            text.write(utf8: name)
+    private mutating func write(_ entries: [KeyEntry], from first: Int, withValues: Bool, _ text: inout ByteWriter, upTo limit: Int) {
+        func write(_ marks: StaticString) { text.write(UnsafeRawBufferPointer(start: marks.utf8Start, count: marks.utf8CodeUnitCount)) }
+        func write(_ name: StaticString, _ number: UInt64) {
+            write(name)
             text.write(utf8: String(number))
         }
-        write(#"{"created":"#, entry.created)
-        if entry.lease != 0 { write(#","lease":"#, entry.lease) }
-        write(#","revision":"#, entry.modified)
-        write(#","version":"#, entry.version)
-        text.write(utf8: #","key":"#)
-        steps.append(.punctuation(withValue ? "}}" : "}"))
-        if withValue {
-            let member = entry.value.member
-            steps.append(.value(member.value))
-            steps.append(.name(member.name, isFirst: true))
-            steps.append(.punctuation(#","value":{"#))
+        /// Writes short text at once.
+        func write(text bytes: Bytes) -> Bool {
+            guard bytes.count <= Self.sliceBytes, bytes.isValidUTF8 else { return false }
+            bytes.withSpan { JSONText.write(string: $0, into: &text) }
+            return true
         }
-        begin(entry.key.json, &text)
+        for place in first..<entries.count {
+            guard text.count < limit else { return steps.append(.entries(entries, from: place, withValues: withValues)) }
+            func finishLater(_ rest: [Step]) {
+                steps += [.entries(entries, from: place + 1, withValues: withValues), .punctuation("}")] + rest
+            }
+            let entry = entries[place]
+            write(place == 0 ? #"{"created":"# : #",{"created":"#, entry.created)
+            if entry.lease != 0 { write(#","lease":"#, entry.lease) }
+            write(#","revision":"#, entry.modified)
+            write(#","version":"#, entry.version)
+            write(#","key":"#)
+            guard write(text: entry.key) else {
+                return finishLater(
+                    (withValues ? [.value(entry.value.json), .name("value", isFirst: false)] : []) + [.value(entry.key.json)])
+            }
+            if withValues {
+                write(#","value":"#)
+                guard case .data(let data) = entry.value else { return finishLater([.value(entry.value.json)]) }
+                write(#"{"data":"#)
+                guard write(text: data) else { return finishLater([.punctuation("}"), .value(data.json)]) }
+                write("}")
+            }
+            write("}")
+        }
     }
 
     private mutating func write(_ items: ItemList.Iterator, isFirst: Bool, _ text: inout ByteWriter, upTo limit: Int) {

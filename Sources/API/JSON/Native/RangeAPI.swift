@@ -37,7 +37,7 @@ enum RangeAPI {
                 content == .names
                 ? ["keys": Array(names.prefix(most))]
                 : [
-                    "entries": JSONOutput.each(entries.prefix(most)) { JSONOutput.entry($0, withValue: content == .entriesWithValues) },
+                    "entries": JSONOutput.entries(Array(entries.prefix(most)), withValues: content == .entriesWithValues),
                     "cluster_id": call.clusterID,
                 ]
             call.respond(
