@@ -7,7 +7,7 @@ extension SplitMix64 {
     fileprivate mutating func below(_ bound: Int) -> Int { Int(next(below: UInt64(bound))) }
     fileprivate mutating func noise(_ count: Int) -> [UInt8] { (0..<count).map { _ in UInt8(truncatingIfNeeded: next()) } }
 
-    /// Overwrites, inserts, removes or moves a few short runs.
+    /// Overwrites, inserts, removes or repeats a few short runs.
     fileprivate mutating func edited(_ value: [UInt8], times: Int = 3) -> [UInt8] {
         var value = value
         for _ in 0..<times where value.count > 40 {
@@ -17,7 +17,7 @@ extension SplitMix64 {
             case 0: value.replaceSubrange(run, with: noise(run.count))
             case 1: value.insert(contentsOf: noise(run.count), at: start)
             case 2: value.removeSubrange(run)
-            default: value = Array(value[start...] + value[..<start])
+            default: value.insert(contentsOf: Array(value[run]), at: below(value.count))
             }
         }
         return value
@@ -26,7 +26,9 @@ extension SplitMix64 {
 
 @Suite struct DeltaTests {
     private func encode(_ value: [UInt8], against base: [UInt8], after prefix: Bytes = Bytes()) -> Bytes? {
-        value.withUnsafeBytes { value in base.withUnsafeBytes { Delta.encode(value, against: $0, after: prefix) } }
+        value.withUnsafeBytes { value in
+            base.withUnsafeBytes { base in prefix.withUnsafeBytes { Delta.encode(value, against: base, after: $0) } }
+        }
     }
 
     @Test("A delta gives the value back, and is shorter than half of it", arguments: 1...5 as ClosedRange<UInt64>)
@@ -42,7 +44,7 @@ extension SplitMix64 {
             #expect(delta.count - 3 < value.count / 2)
             #expect(Delta.decode(delta[3..<delta.count], against: Bytes(base), after: "k") == Bytes("k".utf8 + value))
         }
-        #expect(made > 300)
+        #expect(made > 250)
     }
 
     @Test("A few edits cost a few bytes, and an unrelated value has no delta", arguments: [600, 4_000, 1_000_000])

@@ -11,8 +11,10 @@ enum Delta {
     private static let word = 8
 
     /// The delta, behind a copy of `prefix`. Nil unless it is shorter than half of `value`.
-    static func encode(_ value: UnsafeRawBufferPointer, against base: UnsafeRawBufferPointer, after prefix: Bytes = Bytes()) -> Bytes? {
-        guard value.count >= 8 * word, base.count >= 4 * word else { return nil }
+    static func encode(_ value: UnsafeRawBufferPointer, against base: UnsafeRawBufferPointer, after prefix: UnsafeRawBufferPointer)
+        -> Bytes?
+    {
+        guard mayBeRelated(value, base) else { return nil }
         let limit = prefix.count + value.count / 2
         var writer = ByteWriter(capacity: prefix.count + 256)
         writer.write(prefix)
@@ -54,13 +56,24 @@ enum Delta {
         return writer.finish()
     }
 
+    /// Whether the two share a word at the same distance from their starts, or from their ends. This spares random and encrypted values
+    /// the search. It skips the first bytes, which are a header in many encrypted values.
+    private static func mayBeRelated(_ value: UnsafeRawBufferPointer, _ base: UnsafeRawBufferPointer) -> Bool {
+        let shorter = min(value.count, base.count)
+        guard shorter >= 16 * word else { return false }
+        return stride(from: 6 * word, through: shorter - word, by: shorter / 16).contains { distance in
+            value.word(at: distance) == base.word(at: distance)
+                || value.word(at: value.count - distance) == base.word(at: base.count - distance)
+        }
+    }
+
     private static func checksum(of value: UnsafeRawBufferPointer) -> UInt32 {
         var checksum = CRC32C()
         checksum.add(value)
         return checksum.value
     }
 
-    /// Finds the parts of a value that its base has too. An unrelated value costs about the square root of its size.
+    /// Finds the parts of a value that its base has too. A part without a match costs about the square root of the size.
     private struct MatchFinder {
         private let value: UnsafeRawBufferPointer
         private let base: UnsafeRawBufferPointer

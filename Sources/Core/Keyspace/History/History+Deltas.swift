@@ -7,13 +7,15 @@ extension History {
     private static let anchorSpacing: UInt8 = 16
 
     /// The key and the delta to hold instead of `cell`, if that saves enough. `depth` is that of the change.
-    static func delta(of cell: Bytes, in change: PastChange, depth: UInt8, against successor: UnsafeRawBufferPointer) -> Bytes? {
-        let isReplacedData = change.flags.intersection([.existed, .isList, .deletes, .extends]) == .existed
-        guard isReplacedData, depth % anchorSpacing != anchorSpacing - 1 else { return nil }
-        let keyLength = Int(change.keyLength)
-        return cell.withUnsafeBytes { bytes in
-            Delta.encode(UnsafeRawBufferPointer(rebasing: bytes[keyLength...]), against: successor, after: cell[0..<keyLength])
+    static func delta(
+        of cell: Bytes, in change: PastChange, depth: @autoclosure () -> UInt8, against successor: UnsafeRawBufferPointer
+    ) -> Bytes? {
+        guard change.flags.intersection([.existed, .isList, .deletes, .extends]) == .existed else { return nil }
+        let delta = cell.withUnsafeBytes { bytes in
+            let key = UnsafeRawBufferPointer(rebasing: bytes[..<Int(change.keyLength)])
+            return Delta.encode(UnsafeRawBufferPointer(rebasing: bytes[key.count...]), against: successor, after: key)
         }
+        return delta != nil && depth() % anchorSpacing != anchorSpacing - 1 ? delta : nil
     }
 
     /// What a key was before the change at a position; nil if it did not exist, or the change is compacted. `current` gives the key and
