@@ -1,6 +1,7 @@
 """What three members of each store cost under a real kube-apiserver, idle and at a fixed rate of pod updates.
 
-Both stores start with the same flags of etcd's, with mutual TLS. System calls are counted by strace in a phase of their own.
+Both stores start with the same flags of etcd's, with mutual TLS. First the history is filled, with as many updates as the rate gives in
+five minutes, which is the least that Kubernetes keeps. System calls are counted by strace in a phase of their own.
 """
 
 import re
@@ -28,6 +29,8 @@ MEASURES = {
     "store_ms": "Mean wait of kube-apiserver for the store, ms",
     "wakeups": "Thread wake-ups per update",
     "syscalls": "System calls per update",
+    "disk_kib": "Disk writes per update, KiB",
+    "network_kib": "Bytes between members per update, KiB",
     "resident_mib": "Resident memory, MiB",
 }
 
@@ -42,6 +45,7 @@ def add_options(parser: ArgumentParser) -> None:
     add_number(parser, "--rate", 100, "pod updates a second")
     add_number(parser, "--rounds", 3, "runs of each store")
     add_number(parser, "--seconds", 20.0, "length of a run")
+    add_number(parser, "--history", 300.0, "seconds of updates with which the history is filled, at full speed")
     add_number(parser, "--pods", 200, "number of pods, of about 4 KiB each")
 
 
@@ -57,7 +61,7 @@ class Updater:
                 "metadata": {"name": f"pod-{number}", "annotations": {"padding": "x" * 3000}},
                 "spec": {"containers": [{"name": "app", "image": "example.net/app"}]}})
 
-    def run(self, seconds: float) -> list[float]:
+    def run(self, seconds: float, is_paced: bool = True) -> list[float]:
         """The latency of each update."""
         first, began = self.count, time.monotonic()
         self.count += max(1, int(seconds * self.rate / CLIENTS)) * CLIENTS
@@ -65,7 +69,7 @@ class Updater:
         def update(client: int) -> list[float]:
             latencies = []
             for number in range(first + client, self.count, CLIENTS):
-                time.sleep(max(0, began + (number - first) / self.rate - time.monotonic()))
+                time.sleep(max(0, began + (number - first) / self.rate - time.monotonic()) if is_paced else 0)
                 sent = time.monotonic()
                 self.connections[client].send("PATCH", f"{PODS}/pod-{number % self.pods}", {"metadata": {"labels": {"n": str(number)}}})
                 latencies.append(time.monotonic() - sent)
@@ -93,6 +97,12 @@ def wakeups(cluster: Cluster) -> int:
     return sum(member.process.wakeups() for member in cluster.members)
 
 
+def sent_to_peers(cluster: Cluster) -> float:
+    """The bytes of Raft's messages, as the members count them."""
+    samples = (sample for member in cluster.members for sample in member.metrics().items())
+    return sum(value for name, value in samples if name.startswith("etcd_network_peer_sent_bytes_total"))
+
+
 def turns(cluster: Cluster) -> int:
     return sum(member.turns()[0] for member in cluster.members) if isinstance(cluster, DropIn) else 0
 
@@ -114,11 +124,13 @@ def system_calls(cluster: Cluster, updater: Updater, seconds: float) -> float:
 def measure(rig: Rig, options: Namespace, store: str) -> Figures:
     with (Etcd if store == "etcd" else DropIn)(rig, tls="mutual") as cluster, APIServer(cluster) as server:
         updater = Updater(server, options)
+        updater.run(options.history, is_paced=False)
         updater.run(options.seconds / 10)
         cpu = cluster.cpu_seconds()
         time.sleep(options.seconds / 4)
         idle = (cluster.cpu_seconds() - cpu) / (options.seconds / 4)
         waited, turned = store_wait(server.connect()), turns(cluster)
+        written, sent = cluster.written_bytes(), sent_to_peers(cluster)
         woken, cpu, began = wakeups(cluster), cluster.cpu_seconds(), time.monotonic()
         latencies = updater.run(options.seconds)
         cpu, seconds, woken = cluster.cpu_seconds() - cpu, time.monotonic() - began, wakeups(cluster) - woken
@@ -128,6 +140,8 @@ def measure(rig: Rig, options: Namespace, store: str) -> Figures:
             "cpu_us": 1e6 * cpu / len(latencies), "p50_ms": 1000 * statistics.median(latencies),
             "store_ms": 1000 * (now_waited[0] - waited[0]) / (now_waited[1] - waited[1]), "wakeups": woken / len(latencies),
             "turns": turned / len(latencies), "resident_mib": cluster.memory() / MIB,
+            "disk_kib": (cluster.written_bytes() - written) / len(latencies) / 1024,
+            "network_kib": (sent_to_peers(cluster) - sent) / len(latencies) / 1024,
             "syscalls": system_calls(cluster, updater, options.seconds / 5)}
         updater.verify()
         return figures

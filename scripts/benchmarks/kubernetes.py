@@ -32,11 +32,13 @@ def add_options(parser: ArgumentParser) -> None:
     add_number(parser, "--rounds", 3, "runs of each store at each speed")
     add_number(parser, "--seconds", 20.0, "length of a run")
     add_number(parser, "--keys", 10_000, "number of pods")
+    parser.add_argument("--encrypted", action="store_true", help="change every byte in each update; default: 32 bytes in each KiB")
 
 
 def measure(rig: Rig, options: Namespace, store: str, rate: int | None) -> Figures:
     with cluster_of(store, rig, tls="mutual") as cluster:
-        report = Workload(cluster, options.seconds, "--keys", options.keys, *(["--rate", rate] if rate else [])).report()
+        flags = ["--keys", options.keys, *(["--rate", rate] if rate else []), *["--encrypted"] * options.encrypted]
+        report = Workload(cluster, options.seconds, *flags).report()
     require(all(member["source"] == "proc" and not member["partial"] for member in report["members"]),
             f"a member of {store} exited, or its figures in /proc are not readable")
     return {

@@ -45,6 +45,7 @@ struct BenchArguments: Tool {
                 valueName: "TIME"))
         var compactEvery: String?
         @Option(help: "An unused key prefix (default: bench/kubernetes-RANDOM/).") var prefix: String?
+        @Flag(help: "Change every byte of a value in each update, as encryption at rest does.") var encrypted = false
         @Flag(help: "Leave the keys in the store.") var keep = false
         @Option(help: ArgumentHelp("How long to retry a request before giving up (default: 10m).", valueName: "TIME"))
         var maxOutage: String?
@@ -105,6 +106,7 @@ struct BenchArguments: Tool {
 
     func kubernetesSettings(_ common: BenchSettings) throws(UsageError) -> KubernetesSettings {
         var settings = KubernetesSettings(common: common, rate: kubernetes.rate, keeps: kubernetes.keep)
+        settings.isEncrypted = kubernetes.encrypted
         settings.watchers = kubernetes.watchers ?? settings.watchers
         if let prefix = kubernetes.prefix { settings.prefix = prefix.hasSuffix("/") ? prefix : prefix + "/" }
         if let text = kubernetes.maxOutage { settings.maxOutage = try Interval(text, of: "--max-outage") }
@@ -130,6 +132,7 @@ struct BenchArguments: Tool {
             ("--rate", kubernetes.rate, .kubernetes), ("--watchers", kubernetes.watchers, .kubernetes),
             ("--compact-every", kubernetes.compactEvery, .kubernetes), ("--prefix", kubernetes.prefix, .kubernetes),
             ("--keep", kubernetes.keep ? true : nil, .kubernetes), ("--max-outage", kubernetes.maxOutage, .kubernetes),
+            ("--encrypted", kubernetes.encrypted ? true : nil, .kubernetes),
         ]
         guard let option = options.first(where: { $0.value != nil && $0.workload != workload }) else { return }
         throw UsageError("\(option.name) applies only to --workload \(option.workload.rawValue)")

@@ -23,8 +23,8 @@ final class KubernetesBench {
         self.settings = settings
         client = StorageClient(settings, log: log)
         let root = settings.prefix + "registry/"
-        let pod = ObjectFactory(folder: root + "pods/", name: "web-7c9f8d6b54", sizes: settings.podSizes)
-        let lease = ObjectFactory(folder: root + "leases/", name: "worker-node", sizes: 512...512)
+        let pod = ObjectFactory(folder: root + "pods/", name: "web-7c9f8d6b54", sizes: settings.podSizes, isEncrypted: settings.isEncrypted)
+        let lease = ObjectFactory(folder: root + "leases/", name: "worker-node", sizes: 512...512, isEncrypted: settings.isEncrypted)
         let event = ObjectFactory(folder: root + "events/", name: "web-7c9f8d6b54.17f3a9", sizes: 512...1024)
         pods = ResourceStore(model: ResourceModel(pod, capacity: settings.pods), client: client, log: log)
         leases = ResourceStore(model: ResourceModel(lease, capacity: settings.nodes), client: client, log: log)

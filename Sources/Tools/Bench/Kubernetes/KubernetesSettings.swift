@@ -15,6 +15,7 @@ struct KubernetesSettings: Sendable {
     /// Operations per second; nil for a closed loop.
     var rate: Double?
     var keeps = false
+    var isEncrypted = false
     var podSizes = 2048...8192
     /// For each watched resource.
     var watchers = 3

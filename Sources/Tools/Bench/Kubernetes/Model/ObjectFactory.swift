@@ -7,13 +7,16 @@ struct ObjectFactory: Sendable {
 
     let folder: Bytes
     let sizes: ClosedRange<Int>
+    /// Nothing of a value survives an update, as with an encrypted resource.
+    private let isEncrypted: Bool
     private let name: Bytes
     private let salt: UInt64
 
     private static let namespacePrefix: Bytes = "team-"
     private static let digits = (namespace: 7, object: 4, hash: 5)
 
-    init(folder: String, name: String, sizes: ClosedRange<Int>) {
+    init(folder: String, name: String, sizes: ClosedRange<Int>, isEncrypted: Bool = true) {
+        self.isEncrypted = isEncrypted
         (self.folder, self.name, self.sizes) = (Bytes(utf8: folder), Bytes(utf8: name + "-"), sizes)
         salt = folder.utf8.reduce(0) { Self.mix($0 ^ UInt64($1)) }
     }
@@ -45,9 +48,12 @@ struct ObjectFactory: Sendable {
         return self.key(number) == key ? number : nil
     }
 
-    /// Pseudo-random bytes, different for every object and generation.
+    /// Pseudo-random bytes, different for every object and generation. Unless they are encrypted, a generation changes 32 bytes in each
+    /// KiB, about as much as a real update does.
     func value(_ number: Int, generation: UInt32) -> Bytes {
-        var state = Self.mix(Self.mix(salt &+ UInt64(number)) &+ UInt64(generation))
+        let object = Self.mix(salt &+ UInt64(number))
+        let version = Self.mix(object &+ UInt64(generation))
+        var state = isEncrypted ? version : object
         let size = sizes.lowerBound + Int(state % UInt64(sizes.count))
         return Bytes(capacity: size + 8) { buffer in
             var place = buffer.baseAddress!
@@ -58,6 +64,11 @@ struct ObjectFactory: Sendable {
                 let (high, low) = state.multipliedFullWidth(by: state ^ 0xe703_7ed1_a0b4_28db)
                 place.storeBytes(of: high ^ low, as: UInt64.self)
                 place += 8
+            }
+            for offset in stride(from: 0, to: isEncrypted ? 0 : size, by: 1 << 10) {
+                for word in stride(from: offset, to: min(offset + 32, size), by: 8) {
+                    buffer.storeBytes(of: Self.mix(version &+ UInt64(word)), toByteOffset: word, as: UInt64.self)
+                }
             }
             return size
         }
