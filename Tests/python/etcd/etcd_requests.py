@@ -17,8 +17,12 @@ class Requests:
         self.keys = self.random.sample(FEW, 6) if self.sorting else MANY
         kinds = {self.range: 250, self.put: 20, self.delete: 5, self.txn: 16, self.compact: 0.4, self.grant: 2, self.revoke: 1,
                  self.time_to_live: 2, self.leases: 0.5, self.keep_alive: 0.5, self.watch: 1.5, self.cancel: 0.5, self.progress: 0.2}
+        # In one stretch of three, most values are large and alike, so the history holds deltas.
+        self.template = self.random.randbytes(700) if seed % 3 == 0 else b""
         self.list = []
         for make in self.random.choices(list(kinds), list(kinds.values()), k=count):
+            # The player ignores flow control, so a request must fit a stream's first window.
+            self.similar_left = 20
             self.list.append(make())
             # About every twelfth request changes something.
             self.now = base + len(self.list) // 12
@@ -38,6 +42,10 @@ class Requests:
         return {"key": key, "range_end": self.random.choice(ends)}
 
     def value(self):
+        if self.template and self.similar_left and self.chance(0.9):
+            self.similar_left -= 1
+            place = self.random.randrange(len(self.template))
+            return self.template[:place] + self.random.randbytes(self.random.randrange(20)) + self.template[place + 10:]
         kind = self.random.random()
         if kind < 0.7:
             return b"%d" % self.random.randrange(5)
