@@ -59,7 +59,7 @@ const cases = {
     setImmediate(() => setImmediate(() => late.abort()));
     const [, , , large, text] = await Promise.all(others);
     assert.deepEqual([large.length, text, new Set(await Promise.all(sums)).size], [100_000, "words", 100]);
-    assert(paths.length <= 6, paths.join());
+    assert(paths.length <= 7, paths.join());
     assert.equal(await client.get("gather/never"), undefined);
     const key = "gather/order";
     await Promise.all([client.get(key), client.set(key, "1"), client.set(key, "2"), client.delete(key), client.append(key, "3")]);

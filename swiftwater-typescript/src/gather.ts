@@ -8,7 +8,8 @@ import { onAbort } from "./waiting.js";
 
 const GATHER = "/v1/kv/gather";
 const NAMES = new Map(["get", "strlen", "set", "append", "increment"].map((name) => [`/v1/kv/${name}`, name]));
-const MAX_CALLS = 128;
+// With larger batches, the client and the member would take turns instead of working at the same time.
+const MAX_CALLS = 32;
 // The deadlines of one request's calls differ by at most so many milliseconds.
 const DEADLINE_SPREAD = 100;
 // The member is older, or a proxy admits only some paths.

@@ -265,8 +265,8 @@ def test_calls_of_one_turn_share_a_request_and_keep_their_own_outcomes(cluster):
         *sums, refusal, large, text, length = await asyncio.gather(*tasks, return_exceptions=True)
         assert sorted(sums) == list(range(1, 101)) and refusal.reason == "notCounter"
         assert (len(large), text, length, await db.get("never")) == (100_000, b"words", 5, None)
-        # One for the reads and one for the writes, unless a slow machine makes the client repeat them.
-        assert 2 <= gathered_requests(cluster) <= 10
+        # One for the reads and four for the writes, unless a slow machine makes the client repeat them.
+        assert 5 <= gathered_requests(cluster) <= 20
         await asyncio.gather(db.get("k"), db.set("k", "1"), db.set("k", "2"), db.delete("k"), db.append("k", "3"))
         assert await db.get("k") == b"3"
 

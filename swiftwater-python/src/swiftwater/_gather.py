@@ -17,7 +17,8 @@ from .v1 import kv_pb2 as kv
 
 READS = {"KV/Get": "get", "KV/Strlen": "strlen"}
 FIELDS = {**READS, "KV/Set": "set", "KV/Append": "append", "KV/Increment": "increment"}
-MAX_CALLS = 128
+# With larger batches, the client and the member would take turns instead of working at the same time.
+MAX_CALLS = 32
 MAX_BYTES = 32 << 10
 CODES = {code.value[0]: code for code in grpc.StatusCode}
 # The member is older, or a proxy admits only some methods.
