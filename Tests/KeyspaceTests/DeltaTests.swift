@@ -191,6 +191,18 @@ extension SplitMix64 {
         #expect(encoder.heldBytes == 0)
     }
 
+    @Test("A store whose history was turned off with changes in it can be loaded, written to and saved")
+    func turnedOff() throws {
+        var store = try Store(seed: 1)
+        var editor = Editor(dice: SplitMix64(seed: 5))
+        for _ in 0..<3 { try store.run(.single(editor.set("a"))) }
+        store.space.contents.history.setLimits(HistoryLimits(bytes: 0))
+        store.space.contents = try Restored(joined(store.space.frozen().chunks())).contents
+        try store.run(.single(editor.set("a")))
+        let loaded = try Restored(joined(store.space.frozen().chunks())).contents
+        #expect(HistoryTests.all(loaded, at: loaded.revision) == store.past[loaded.revision])
+    }
+
     @Test("A restore that turns a value into a list keeps the key's past")
     func restoredList() throws {
         var store = try Store(seed: 1)

@@ -54,7 +54,8 @@ extension History {
 
     /// Replaces the whole value at a position with a delta, while a snapshot is loaded. Nothing else has that chunk yet.
     func shorten(at position: UInt64, against successor: Bytes) {
-        guard let change = change(at: position), change.flags.contains(.isHeld) else { return }
+        // A history that keeps nothing more would not hold the successor once that is replaced.
+        guard limits.bytes > 0, let change = change(at: position), change.flags.contains(.isHeld) else { return }
         let delta = successor.withUnsafeBytes { Self.delta(of: heldCell(at: position), in: change, depth: change.head.depth, against: $0) }
         if let delta { replaceCell(at: position, with: delta, isDelta: true) }
     }

@@ -102,5 +102,6 @@ extension Keyspace {
         var history = History(past, head.featureLevel)
         history.raise(to: .newest, at: revision)
         contents.history.setLimits(history.limits)
+        if history.limits.bytes == 0 { contents.history.compact(to: revision) }
     }
 }
