@@ -125,6 +125,7 @@ def measure(rig: Rig, options: Namespace, store: str) -> Figures:
     with (Etcd if store == "etcd" else DropIn)(rig, tls="mutual") as cluster, APIServer(cluster) as server:
         updater = Updater(server, options)
         updater.run(options.history, is_paced=False)
+        cluster.wait_until_quiet()
         updater.run(options.seconds / 10)
         cpu = cluster.cpu_seconds()
         time.sleep(options.seconds / 4)
