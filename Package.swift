@@ -259,7 +259,9 @@ let package = Package(
         .testTarget(
             name: "ArchiveTests", dependencies: ["Archive", "ArchiveStores", "Base"], exclude: ["Golden"],
             swiftSettings: settings + [unoptimized]),
-        tests("SimulationTests", ["Simulation", "Archive", "Replica", "Watch", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
+        tests(
+            "SimulationTests",
+            ["Simulation", "Start", "Node", "Archive", "Replica", "Watch", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
         tests("FilesTests", ["Files"]),
         tests("EventLoopTests", ["TestSupport", "EventLoop", "Admission", "CUV", "CSanitizer", "Base"]),
         tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),

@@ -62,6 +62,8 @@ public struct FeatureLevel: Number {
     public static let prefixRates = rootResets
     /// Commands may increment counters.
     public static let counters: FeatureLevel = 22
+    /// The log may hold a compare-and-put as a delta.
+    public static let deltas = counters
     /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
     public static let lastAutomatic = allowances
     /// What this program can.
@@ -92,6 +94,7 @@ extension Entry {
         case (.auth, 3): .rootResets
         case (.leaseCheckpoint, ...1): .leaseCheckpoints
         case (.command, 7), (.command, 8): .counters
+        case (.command, 9): .deltas
         default: nil
         }
     }

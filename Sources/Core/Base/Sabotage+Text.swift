@@ -23,7 +23,7 @@ extension Sabotage {
         case .olderSnapshotInstalled, .longEntryUndoesSnapshot: 20
         case .snapshotDropsLog, .gapAfterRestart, .uncommittedReplayed: 21
         case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .logNotKept, .snapshotOutrun, .sharingNotInSnapshot: 22
-        case .deltaBaseBeyondVersion: 22
+        case .deltaBaseBeyondVersion, .deltaBaseNotApplied: 22
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: 23
         case .newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive: 23
         case .usersAreNoData, .forceKeepsID, .forcesAgain, .copyRuns: 23
@@ -244,6 +244,7 @@ extension Sabotage {
         case .watchersNotByClient: "a client gets one turn at the history for each of its watches"
         case .snapshotOutrun: "a leader neither slows writers nor keeps more log for a member that catches up from a snapshot"
         case .deltaBaseBeyondVersion: "a snapshot expands a value of the history from a change that was made after it began"
+        case .deltaBaseNotApplied: "a leader logs a delta against the value that it last proposed, which may never be applied"
         case .sharingNotInSnapshot: "a snapshot does not record which values the history shares with a mass deletion"
         case .heartbeatUnanswered: "a follower takes every heartbeat for the announcement of a commit, and does not answer it"
         case .logNotKept: "the log is cut behind a snapshot though a member that catches up still needs it"
@@ -391,7 +392,8 @@ extension Sabotage {
         case .lockWithoutKey, .lockSkipsQueue, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen:
             "Swiftwater itself"
         case .slowReaderKept, .stalledReaderSpared, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
-        case .snapshotOutrun, .sharingNotInSnapshot, .deltaBaseBeyondVersion, .heartbeatUnanswered: "Swiftwater itself"
+        case .snapshotOutrun, .sharingNotInSnapshot, .heartbeatUnanswered: "Swiftwater itself"
+        case .deltaBaseBeyondVersion, .deltaBaseNotApplied: "Swiftwater itself"
         case .quotasNotInSnapshot, .quotaOnlyBeforeLog, .lockIndexOutdated: "Swiftwater itself"
         case .noReservedShare, .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: "Swiftwater itself"
         }

@@ -96,6 +96,7 @@
     case snapshotOutrun = "snapshot-outrun"
     case sharingNotInSnapshot = "sharing-not-in-snapshot"
     case deltaBaseBeyondVersion = "delta-base-beyond-version"
+    case deltaBaseNotApplied = "delta-base-not-applied"
     case answersNotInSnapshot = "answers-not-in-snapshot"
     case historyNotInSnapshot = "history-not-in-snapshot"
     case staleConfigurationInSnapshot = "stale-configuration-in-snapshot"

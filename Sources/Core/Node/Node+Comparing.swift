@@ -27,6 +27,10 @@ extension Node {
             comparing.at = min(comparing.at, now + comparing.pause)
         }
         if effects.group.isContradicted { comparing.at = min(comparing.at, now + limits.greetingPause) }
+        if replica.damagedIndex != nil {
+            comparing.pause = .zero
+            comparing.at = min(comparing.at, now + limits.greetingPause)
+        }
         // A new leader's snapshot would replace committed entries unseen: it waits for the leader's answer.
         if comparing.term != replica.term, let leader = replica.leader {
             comparing.term = replica.term
@@ -73,6 +77,8 @@ extension Node {
     mutating func surveyed(_ member: MemberID, _ holdings: Holdings, into effects: inout NodeEffects) {
         note(member, contradicts: replica.entries(replacedBy: holdings), into: &effects)
         if member == replica.leader { replica.installsFrom = .zero }
+        // A delta that another member has applied is sound, so the fault is here.
+        if let index = replica.damagedIndex, holdings.applied >= index { effects.group.failure = effects.group.failure ?? .diverged(at: index) }
         guard let own = comparing.digest, let theirs = holdings.digest, theirs.index == own.index else { return }
         comparing.others = comparing.others.filter { $0.member != member } + [(member, theirs)]
         let agreeing = comparing.others.count { $0.digest == theirs }

@@ -35,6 +35,8 @@ extension Replica {
     /// The earliest revision that can be read here.
     public var compactedRevision: UInt64 { core.keyspace.compactedRevision }
     public var appliedIndex: Index { core.keyspace.appliedIndex }
+    /// The next entry, if it is a delta whose base is damaged here.
+    public var damagedIndex: Index? { applier.damagedIndex(core) }
     public var bytesWritten: Int { core.keyspace.bytesWritten }
     /// The cluster's, as far as this member has applied the log.
     public var featureLevel: FeatureLevel { core.keyspace.featureLevel }

@@ -21,6 +21,7 @@ public struct Replica: ~Copyable {
     var logWriter = LogWriter()
     var diskReads = DiskReads()
     var screen = EntryScreen()
+    var deltas = DeltaEncoder()
     var room = DiskRoom()
     var scrubber: Scrubber
 

@@ -32,6 +32,8 @@ public struct ReplicaLimits: Sendable {
     public var simpleLookups = 200
     /// A follower that takes longer to apply a committed entry counts as replaying, until it has caught up.
     public var backlogPatience = Interval.seconds(1)
+    /// A member with a damaged base waits this long for another one to apply the delta. Then it stops, and keeps its data.
+    public var damagePatience = Interval.seconds(30)
     /// A leader's longest pause in applying, so that a replaying follower can catch up.
     public var longestRest = Interval.milliseconds(50)
     /// Work since the last snapshot that starts the next one, however short the log is: a restart repeats that work. It is some two

@@ -136,7 +136,8 @@ public enum ReplicaFailure: Error, Sendable, CustomStringConvertible {
     case unapplicable(Keyspace.Unapplicable)
     /// The others went on without these committed entries.
     case forked(ClosedRange<Index>)
-    /// A quorum of voters agrees on another store at this index. The member's snapshots must go before it starts again.
+    /// A quorum of voters agrees on another store at this index, or a voter has applied this delta, which does not fit here. The
+    /// member's snapshots must go before it starts again.
     case diverged(at: Index)
     /// Not a fault: a leader's snapshot is on disk, and does not fit in memory beside the current store.
     case mustReload
@@ -167,6 +168,8 @@ public enum ReplicaFailure: Error, Sendable, CustomStringConvertible {
         case .forked(let entries): RecoveryFailure.forked(entries).description
         case .diverged(let index): "this member's store differs from the majority's at entry \(index): check this machine's memory"
         case .unapplicable(.unknownKind(let index, _)): "a later version of swiftwaterd wrote entry \(index): start that version"
+        case .unapplicable(.damagedBase(let index)):
+            "entry \(index) changes a value that is damaged here: check this machine's memory, and start this member beside the others"
         case .unapplicable(let failure): "a committed entry cannot be applied: \(failure)"
         }
     }

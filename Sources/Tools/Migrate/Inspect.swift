@@ -48,7 +48,7 @@ extension InspectArguments: Tool {
         if BackupFile.isFile(directory) { return Self.inspected(backup: directory, format) }
         let image: ReadOnlyDirectory
         do { image = try ReadOnlyDirectory(path: directory) } catch { return Self.refusal(error).printed }
-        var printer = RecordPrinter(format, from: Index(from), limit: limit ?? .max)
+        var printer = RecordPrinter(format, from: Index(from), limit: limit ?? .max, expander: DeltaExpander { Salvage.snapshot(in: image) })
         let inspection = Storage.inspect(image) { frame in
             guard records else { return }
             let text = printer.lines(frame).map { $0 + "\n" }.joined()
@@ -158,9 +158,11 @@ struct RecordPrinter {
     private let format: OutputFormat
     private let from: Index
     private let limit: UInt64
+    private var expander: DeltaExpander
     private(set) var count: UInt64 = 0
 
-    init(_ format: OutputFormat, from: Index, limit: UInt64) {
+    init(_ format: OutputFormat, from: Index, limit: UInt64, expander: DeltaExpander = DeltaExpander { nil }) {
+        self.expander = expander
         self.format = format
         self.from = from
         self.limit = limit
@@ -172,12 +174,18 @@ struct RecordPrinter {
         if frame.supersedes, format == .text, count > 0, count < limit {
             lines.append("          (earlier entries from index \(frame.header.firstIndex) onward are superseded)")
         }
-        for entry in frame.entries where entry.index >= from && count < limit {
+        for entry in frame.entries where count < limit {
+            let expanded = expander.command(of: entry)
+            guard entry.index >= from else { continue }
             if count == 0, format == .text {
                 lines.append("   INDEX    TERM  KIND           SEGMENT        BYTE  COMMAND")
             }
             count += 1
-            let record = Wire.LogRecord(entry, isCommitted: false)
+            var record = Wire.LogRecord(entry, isCommitted: false)
+            if let expanded {
+                record.command = expanded
+                record.delta = nil
+            }
             lines.append(format == .json ? Self.json(record, frame) : Self.row(record, frame))
         }
         return lines

@@ -122,7 +122,8 @@ struct Oracle {
     private static func content(of entry: Entry) -> (awaited: UInt64, command: UInt64) {
         guard entry.kind == .command else { return (0, 0) }
         do {
-            let (awaited, _, command) = try Command.unfold(entry.data, version: entry.version)
+            let outline = DeltaCommand(entry)?.outline
+            let (awaited, _, command) = try Command.unfold(outline?.command ?? entry.data, version: outline?.version ?? entry.version)
             return (awaited, digest(of: command))
         } catch {
             return (0, 0)

@@ -139,7 +139,7 @@ export class LogView {
     };
     const otherwise = (entry.otherwise ?? []).map(operation);
     const lines = entry.members ? entry.members.map((member) => `${member.name} at ${member.address}${member.voter ? '' : ', a learner'}${member.priority ? `, priority ${member.priority}` : ''}`)
-      : [...(entry.compare ?? []).map(comparison), ...(entry.operations ?? []).map(operation), ...(otherwise.length ? ['else', ...otherwise] : [])];
+      : entry.delta ? [brief(entry)] : [...(entry.compare ?? []).map(comparison), ...(entry.operations ?? []).map(operation), ...(otherwise.length ? ['else', ...otherwise] : [])];
     $('#entry').replaceChildren(
       h('h2', {}, `Entry ${number(entry.index)} on ${name}`),
       h('p', {}, `Term ${number(entry.term)}, ${kindOf(entry)}${entry.transaction ? ' (a transaction)' : ''}, `

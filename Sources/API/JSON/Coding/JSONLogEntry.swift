@@ -15,7 +15,7 @@ extension Wire.LogRecord {
         var fields: JSONObject = [
             "index": index, "term": term, "kind": kind.name, "time_ms": timeMs, "committed": isCommitted, "size": size,
             "session_id": requestID.map { JSONIdentity($0.sessionID) }, "sequence": requestID?.sequence,
-            "members": configuration?.members.map(\.fields), "leases": leases?.logged,
+            "members": configuration?.members.map(\.fields), "leases": leases?.logged, "delta": delta?.logged,
         ]
         switch command {
         case .single(let operation): fields += ["operations": shown([operation])]
@@ -47,6 +47,10 @@ extension Condition {
             }
         return subject + ["relation": relation.name] + operand
     }
+}
+
+extension Wire.LoggedDelta {
+    fileprivate var logged: JSONObject { ["key": key.cutForDisplay, "base_revision": baseRevision, "value_size": valueSize] }
 }
 
 extension LeaseChange {

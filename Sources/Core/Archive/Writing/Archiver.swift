@@ -266,6 +266,8 @@ public struct Archiver: Sendable {
         let stamps = times.stamps(after: end.index, through: last.index, now: moment.now)
         let revision = last.index == through ? batch.revision : times.marks(after: end.index, through: last.index).last?.revision
         let point = ArchivePoint(last, wallMs: stamps[stamps.count - 1].wallMs, revision: revision ?? end.revision)
+        // A restore expands each delta.
+        bases.replayCost += batch.entries.reduce(0) { $0 + (DeltaCommand($1)?.valueSize ?? 0) }
         let segment = Segment(previousTerm: end.term, previousLogMs: end.logMs, stamps: stamps, entries: batch.entries)
         ship(ArchiveObject(.segment, of: timeline, after: end.index, end: point), segment, isFull: isFull, times, at: moment)
     }

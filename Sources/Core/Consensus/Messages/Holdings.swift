@@ -79,6 +79,8 @@ public struct Holdings: Sendable, Equatable {
     /// A damaged member's log once reached at least so far, as its witnesses say.
     public var witnessed = LogPosition.start
     public var succession = Succession()
+    /// The last entry in its store; 0 during a repair.
+    public var applied: Index = 0
 
     /// A member tells only of its newest stretches beyond this number.
     public static let maxStretches = 100_000

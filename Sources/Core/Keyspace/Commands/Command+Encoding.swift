@@ -20,6 +20,8 @@ import Base
 /// Version 6: as version 5, with a second varint in front: the allowance (`Allowance.swift`). It needs `FeatureLevel.allowances`.
 ///
 /// Versions 7 and 8: as versions 5 and 6, with increments, and another byte before the form. They need `FeatureLevel.counters`.
+///
+/// Version 9 is a `DeltaCommand`, which occurs only in the log.
 extension Command {
     /// What `encode` writes, unless it needs a higher one (`neededVersion`).
     public static let version: UInt64 = 1
@@ -123,6 +125,7 @@ extension Command {
         case itemNotUTF8(at: Int)
         /// An increment's least sum is above its greatest.
         case emptyBounds
+        case malformedDelta
         /// Bytes are left after the end of the command.
         case tooLong(at: Int)
         /// More than `Transaction.maxDepth` transactions stand in one another.

@@ -10,6 +10,7 @@ extension Keyspace {
         guard entry.timeMs <= latestMs else { return .unreadable("its time is \(entry.timeMs)") }
         do throws(Command.Failure) {
             switch entry.kind {
+            case .command where entry.isDelta: if DeltaCommand(entry) == nil { throw .malformedDelta }
             case .command:
                 let isPlain = entry.data.withUnsafeBytes { PlainSet($0, version: entry.version) != nil }
                 if !isPlain { _ = try Command(decoding: entry.data, version: entry.version) }

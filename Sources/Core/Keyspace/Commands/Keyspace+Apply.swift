@@ -8,6 +8,8 @@ extension Keyspace {
         case unknownKind(index: Index, kind: UInt64)
         /// A command that this program cannot read: a newer version, or damage.
         case unreadable(index: Index, Command.Failure)
+        /// The value that a `DeltaCommand` replaces differs from the leader's.
+        case damagedBase(index: Index)
     }
 
     /// Applies the next entry of the log (figure 3.1, "if commitIndex > lastApplied"). With `wantsResult` the
@@ -16,6 +18,7 @@ extension Keyspace {
     ///
     /// O(log n) for each operation, plus the bytes that it writes.
     public mutating func apply(_ entry: Entry, wantsResult: Bool) throws(Unapplicable) -> Outcome {
+        guard !entry.isDelta else { return try apply(expand(entry), wantsResult: wantsResult) }
         guard digested == nil else { return try applyDigested(entry, wantsResult: wantsResult) }
         return try applyNext(entry, wantsResult: wantsResult)
     }

@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Keyspace
 import LogFormat
 import Storage
 
@@ -13,6 +14,7 @@ extension Replica {
     public var holdings: Holdings {
         var holdings = core.raft.holdings
         (holdings.digest, holdings.succession) = (snapshotter.digest, succession)
+        holdings.applied = core.keyspace.appliedIndex
         return holdings
     }
 

@@ -36,6 +36,15 @@ public struct Salvage: ~Copyable {
         if let lost = found.hardState?.lostThrough, LogPosition(index: index, term: term) < lost { lostThrough = lost.index }
     }
 
+    /// The store of the newest snapshot that can be read, without the log. Blocking.
+    public static func snapshot(in directory: some DirectoryImage) -> FrozenKeyspace? {
+        for header in Storage.inspect(directory).snapshots.reversed() {
+            var loaded = Keyspace()
+            if (try? Replica.load(header, from: directory, into: &loaded)) != nil { return loaded.frozen() }
+        }
+        return nil
+    }
+
     /// The last entry that a salvage would reach. Blocking; it builds no store.
     public static func end(of directory: some DirectoryImage) -> LogPosition {
         let found = Storage.inspect(directory)

@@ -30,6 +30,8 @@ struct Applier: ~Copyable {
     private var restsUntil = Instant.zero
     /// When a mirror last showed that it follows etcd, or else when this process applied its first entry.
     var mirroredAt: Instant?
+    /// A delta that did not fit its base, and when this member stops unless another one has applied it.
+    private var damage: (index: Index, expiry: Instant)?
 
     init(replayEnd: Index) { self.replayEnd = replayEnd }
 
@@ -52,8 +54,18 @@ struct Applier: ~Copyable {
     /// A long entry's copy holds the same waste, so sweeping would free nothing.
     func hasWaste(_ core: borrowing ReplicaCore) -> Bool { core.keyspace.hasWaste && longEntry == nil }
 
+    /// The next entry, if its base is damaged. A leader's snapshot may overtake it.
+    func damagedIndex(_ core: borrowing ReplicaCore) -> Index? { damage?.index == core.keyspace.appliedIndex.next ? damage?.index : nil }
+
+    /// Nil unless this member waits for another one to apply that entry.
+    private func damageExpiry(_ core: borrowing ReplicaCore) -> Instant? {
+        guard let damage, damagedIndex(core) != nil, core.now < damage.expiry else { return nil }
+        return damage.expiry
+    }
+
     func deadline(_ core: borrowing ReplicaCore) -> Instant {
         if hasWaste(core) { return core.now }
+        if let expiry = damageExpiry(core) { return expiry }
         if core.now < restsUntil { return restsUntil }
         return core.keyspace.appliedIndex < core.raft.commitIndex && !isLoadingToApply && longEntry == nil ? core.now : .never
     }
@@ -66,6 +78,7 @@ struct Applier: ~Copyable {
         guard core.keyspace.appliedIndex < core.raft.commitIndex, !isLoadingToApply, longEntry == nil, core.now >= restsUntil else {
             return nil
         }
+        guard damageExpiry(core) == nil else { return nil }
         let from = core.keyspace.appliedIndex.next
         let through = core.raft.commitIndex
         // The leader waits for a follower's write, not for its store. So a follower applies a large batch in the next turn, during the sync.
@@ -106,6 +119,9 @@ struct Applier: ~Copyable {
                 try core.keyspace.apply(misread(entry, room, core), wantsResult: wantsResult)
             }
         } catch {
+            // The node asks the others before this member gives up its store.
+            if case .damagedBase = error, damagedIndex(core) == nil { damage = (entry.index, core.now + core.limits.damagePatience) }
+            if damageExpiry(core) != nil { return nil }
             // It can be neither skipped nor guessed at: the member stops, its peers go on.
             effects.failure = .unapplicable(error)
             return nil
@@ -175,9 +191,8 @@ extension Entry {
         guard version > Command.version else { return self }
         do {
             let (_, allowance, command) = try Command.unfold(data, version: version)
-            return Entry(
-                term: term, index: index, kind: kind, timeMs: timeMs, sessionID: sessionID, sequence: sequence, version: version,
-                data: allowance.map { Command.fold(command, awaited: 0, allowance: $0) } ?? Command.fold(command, awaited: 0))
+            let folded = allowance.map { Command.fold(command, awaited: 0, allowance: $0) } ?? Command.fold(command, awaited: 0)
+            return carrying(folded, version: version)
         } catch {
             return self
         }

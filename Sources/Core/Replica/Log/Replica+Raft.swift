@@ -13,8 +13,12 @@ extension Replica {
     mutating func advanceRaft(into effects: inout ReplicaEffects) {
         reads.beginRound(&core)
         let proposing = core.now >= proposesAt ? writes.propose(&core) : 0
+        if proposing > 0 {
+            // Memory is paced by whole values, and the network by what is sent.
+            memory.pace.noteProposals(isLast: proposing == writes.gatheredCount, core)
+            deltas.encodeProposals(&core)
+        }
         catchUp.noteProposals(core)
-        if proposing > 0 { memory.pace.noteProposals(isLast: proposing == writes.gatheredCount, core) }
         if upkeep.isAwake { proposeUpkeep(into: &effects) }
         let ending = leases.proposeEnds(reads, &core)
         leases.prepareCheckpoints(&core)

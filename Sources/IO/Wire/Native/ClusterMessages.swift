@@ -138,6 +138,13 @@ extension Wire {
         }
     }
 
+    /// A compare-and-put whose value is logged as a delta.
+    public struct LoggedDelta: Equatable, Sendable {
+        public var key: Bytes
+        public var baseRevision: UInt64
+        public var valueSize: UInt64
+    }
+
     /// RequestLogResponse: one entry of a member's log, for people.
     public struct LogRecord: Equatable, Sendable {
         public var index: Index
@@ -151,13 +158,15 @@ extension Wire {
         public var configuration: Configuration?
         /// Of an entry of that kind.
         public var leases: LeaseChange?
+        public var delta: LoggedDelta?
         public var requestID: RequestID?
         /// In the log, in bytes.
         public var size: UInt64
 
         public init(
             index: Index, term: Term, kind: Entry.Kind, timeMs: UInt64, isCommitted: Bool, command: Command? = nil,
-            configuration: Configuration? = nil, leases: LeaseChange? = nil, requestID: RequestID? = nil, size: UInt64
+            configuration: Configuration? = nil, leases: LeaseChange? = nil, delta: LoggedDelta? = nil, requestID: RequestID? = nil,
+            size: UInt64
         ) {
             self.index = index
             self.term = term
@@ -167,6 +176,7 @@ extension Wire {
             self.command = command
             self.configuration = configuration
             self.leases = leases
+            self.delta = delta
             self.requestID = requestID
             self.size = size
         }
@@ -179,7 +189,9 @@ extension Wire {
                 requestID: entry.sessionID == 0
                     ? nil : RequestID(sessionID: entry.sessionID, sequence: entry.sequence),
                 size: UInt64(entry.packed.count))
-            if entry.kind == .command {
+            if let logged = DeltaCommand(entry) {
+                delta = LoggedDelta(key: logged.outline.key, baseRevision: logged.outline.revision, valueSize: UInt64(logged.valueSize))
+            } else if entry.kind == .command {
                 do { command = try Command(decoding: entry.data, version: entry.version) } catch { command = nil }
             }
             if entry.kind == .configuration {

@@ -42,11 +42,20 @@ extension Wire.Codec {
                 build(PlacedConfiguration(index: record.index, configuration: $0))
             }
             message.pointee.leases = record.leases.map { build($0) }
+            message.pointee.delta = record.delta.map { build($0) }
             message.pointee.session_id = record.requestID?.sessionID ?? 0
             message.pointee.sequence = record.requestID?.sequence ?? 0
             message.pointee.size = record.size
             return pack(message)
         }
+    }
+
+    private func build(_ delta: Wire.LoggedDelta) -> UnsafeMutablePointer<Swiftwater__V1__LoggedDelta> {
+        let message = arena.make(swiftwater__v1__logged_delta__init)
+        message.pointee.key = ProtobufCBinaryData(borrowing: delta.key)
+        message.pointee.base_revision = delta.baseRevision
+        message.pointee.value_size = delta.valueSize
+        return message
     }
 
     public func decodeLogRecord(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.LogRecord {
@@ -59,6 +68,9 @@ extension Wire.Codec {
                 isCommitted: message.committed != 0, command: try message.command,
                 configuration: try message.configuration?.pointee.logged.configuration,
                 leases: try message.leases?.pointee.change,
+                delta: (message.delta?.pointee).map {
+                    Wire.LoggedDelta(key: $0.key.owned, baseRevision: $0.base_revision, valueSize: $0.value_size)
+                },
                 requestID: message.session_id == 0
                     ? nil : Wire.RequestID(sessionID: message.session_id, sequence: message.sequence),
                 size: message.size)

@@ -77,6 +77,7 @@ extension Wire.Codec {
         (message.pointee.n_stretches, message.pointee.stretches) = build(holdings.stretches.map { build($0) })
         message.pointee.succession = build(holdings.succession)
         if holdings.witnessed.index > 0 { message.pointee.witnessed = build(holdings.witnessed) }
+        message.pointee.applied_index = holdings.applied.rawValue
         message.pointee.digest_index = holdings.digest?.index.rawValue ?? 0
         message.pointee.digest = holdings.digest?.checksum ?? 0
         return message
@@ -104,6 +105,7 @@ extension Swiftwater__V1__Holdings {
                 holdings.snapshots.append(try snapshot.pointee.checked)
             }
             holdings.witnessed = try witnessed?.pointee.checked ?? .start
+            holdings.applied = Index(applied_index)
             holdings.succession = try succession.succession
             for case let told? in UnsafeBufferPointer(start: stretches, count: n_stretches).map({ $0?.pointee }) {
                 guard told.first > 0, told.first <= told.last, Index(told.last) <= .last, max(1, told.previous_term) <= told.term

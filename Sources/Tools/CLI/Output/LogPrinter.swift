@@ -85,6 +85,7 @@ package struct LogPrinter: Sendable {
         case (let command?, _): typed(command)
         case (nil, let configuration?):
             ConfigurationPrinter.text(configuration)
+        case (nil, nil) where record.delta != nil: record.delta.map(typed) ?? ""
         case (nil, nil) where record.leases != nil: record.leases.map(typed) ?? ""
         case (nil, nil): record.kind == .command ? "(\(record.size) bytes in an unknown format)" : ""
         }
@@ -151,6 +152,11 @@ package struct LogPrinter: Sendable {
         }
     }
 
+    /// The key comes last, because a long line is cut.
+    private static func typed(_ delta: Wire.LoggedDelta) -> String {
+        "(\(delta.valueSize) B, delta of revision \(delta.baseRevision)) " + typed("set", [delta.key])
+    }
+
     /// What an entry does to leases.
     private static func typed(_ change: LeaseChange) -> String {
         switch change {
@@ -184,6 +190,12 @@ extension LogPrinter {
         case .transaction(let transaction)?:
             members += [("transaction", true)] + json(transaction)
         case nil: break
+        }
+        if let delta = record.delta {
+            let fields = JSONText.of([
+                ("key", ResultPrinter.json(delta.key)), ("base_revision", delta.baseRevision), ("value_size", delta.valueSize),
+            ])
+            members.append(("delta", fields))
         }
         if let leases = record.leases { members.append(("leases", typed(leases))) }
         if let configuration = record.configuration { members.append(("members", ConfigurationPrinter.json(configuration))) }

@@ -33,6 +33,7 @@ final class Installation: Fleet {
     var pedigree = Pedigree()
     var disasters = Disasters()
     var complications = Complications()
+    var editor: Editor?
     private var healsAt = Instant.never
 
     var stormEnd: Instant { didSet { slowAnswersEnd = stormEnd.nanoseconds } }
@@ -47,6 +48,7 @@ final class Installation: Fleet {
         seed = Stream.installation.seed(of: plan.seed ^ kind.rawValue << 62)
         stormEnd = .zero + .seconds(kind == .mishandled || kind == .recovered ? 0 : 20)
         dice = SplitMix64(seed: seed)
+        editor = plan.workload.hasEditor ? Editor(seed: seed) : nil
         super.init(plan, seed: seed, capacity: 40, sink: sink)
         slowAnswersEnd = stormEnd.nanoseconds
     }
@@ -96,6 +98,9 @@ final class Installation: Fleet {
             if oneIn(10) { cutPower(of: victim) } else if oneIn(10) { victim.process?.node.replica.demandSnapshot() }
         }
         if isAutomatic { members.forEach(reviewReturnPaths) }
+        if let index = members.lazy.compactMap({ $0.process?.node.replica.damagedIndex }).first {
+            report("state-machine", "a member cannot expand the delta in entry \(index)")
+        }
         if hasRelease {
             tendRelease()
         } else if oneIn(3) {

@@ -43,7 +43,9 @@ extension Plan {
             if hasArchive, dice.oneIn(2) { drawWrongClocks(within: length, &dice) }
             workload.counters = dice.pick([0, 8, 30])
             workload.hasEditor = dice.oneIn(3)
-        case .installation: installations = [dice.pick([.installed, .automatic, .mishandled, .mishandled, .recovered, .recovered])]
+        case .installation:
+            installations = [dice.pick([.installed, .automatic, .mishandled, .mishandled, .recovered, .recovered])]
+            workload.hasEditor = dice.oneIn(2)
         case .ailment where dice.oneIn(8):
             self.storm = .seconds(8)
             addFlood()

@@ -80,6 +80,7 @@ extension Plan {
         }
         if sabotage.needsBulk || sabotage.isOfMemory { addQuotas() }
         if sabotage.isOfMemory { limitMemory() }
+        if sabotage == .deltaBaseNotApplied { workload.hasEditor = true }
         if sabotage == .deltaBaseBeyondVersion {
             workload.hasEditor = true
             history.ageMs = 600_000

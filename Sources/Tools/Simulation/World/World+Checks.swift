@@ -23,6 +23,7 @@ extension World {
         if member.record?.hasSkippedWork == true { report("skipped-work", member, "let a part rest that had work to do") }
         member.record?.removeAll()
         checkKeyspace(glance, member)
+        if let index = process.node.replica.damagedIndex { report("state-machine", member, "cannot expand the delta in entry \(index)") }
         if glance.term > member.last.term { checkTerm(glance, member) }
         if glance.role == .leader, member.last.role != .leader || glance.term != member.last.term {
             checkLeader(glance, member, process)

@@ -258,6 +258,16 @@ class LoadRow(_message.Message):
     watch_bytes: int
     def __init__(self, name: _Optional[bytes] = ..., requests: _Optional[int] = ..., bytes_in: _Optional[int] = ..., bytes_out: _Optional[int] = ..., keys_examined: _Optional[int] = ..., failed_comparisons: _Optional[int] = ..., watch_bytes: _Optional[int] = ..., leases_granted: _Optional[int] = ..., time_us: _Optional[int] = ..., refused: _Optional[int] = ...) -> None: ...
 
+class LoggedDelta(_message.Message):
+    __slots__ = ["base_revision", "key", "value_size"]
+    BASE_REVISION_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    VALUE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    base_revision: int
+    key: bytes
+    value_size: int
+    def __init__(self, key: _Optional[bytes] = ..., base_revision: _Optional[int] = ..., value_size: _Optional[int] = ...) -> None: ...
+
 class LoggedLeases(_message.Message):
     __slots__ = ["ids", "ttl_ms", "type"]
     class Type(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
@@ -404,10 +414,11 @@ class RequestLogRequest(_message.Message):
     def __init__(self, from_index: _Optional[int] = ..., limit: _Optional[int] = ...) -> None: ...
 
 class RequestLogResponse(_message.Message):
-    __slots__ = ["committed", "compare", "configuration", "index", "kind", "leases", "operations", "otherwise", "sequence", "session_id", "size", "term", "time_ms", "transaction"]
+    __slots__ = ["committed", "compare", "configuration", "delta", "index", "kind", "leases", "operations", "otherwise", "sequence", "session_id", "size", "term", "time_ms", "transaction"]
     COMMITTED_FIELD_NUMBER: _ClassVar[int]
     COMPARE_FIELD_NUMBER: _ClassVar[int]
     CONFIGURATION_FIELD_NUMBER: _ClassVar[int]
+    DELTA_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     LEASES_FIELD_NUMBER: _ClassVar[int]
@@ -422,6 +433,7 @@ class RequestLogResponse(_message.Message):
     committed: bool
     compare: _containers.RepeatedCompositeFieldContainer[_kv_pb2.Comparison]
     configuration: Configuration
+    delta: LoggedDelta
     index: int
     kind: EntryKind
     leases: LoggedLeases
@@ -433,7 +445,7 @@ class RequestLogResponse(_message.Message):
     term: int
     time_ms: int
     transaction: bool
-    def __init__(self, index: _Optional[int] = ..., term: _Optional[int] = ..., kind: _Optional[_Union[EntryKind, str]] = ..., time_ms: _Optional[int] = ..., committed: bool = ..., operations: _Optional[_Iterable[_Union[_kv_pb2.Operation, _Mapping]]] = ..., transaction: bool = ..., configuration: _Optional[_Union[Configuration, _Mapping]] = ..., session_id: _Optional[int] = ..., sequence: _Optional[int] = ..., size: _Optional[int] = ..., compare: _Optional[_Iterable[_Union[_kv_pb2.Comparison, _Mapping]]] = ..., otherwise: _Optional[_Iterable[_Union[_kv_pb2.Operation, _Mapping]]] = ..., leases: _Optional[_Union[LoggedLeases, _Mapping]] = ...) -> None: ...
+    def __init__(self, index: _Optional[int] = ..., term: _Optional[int] = ..., kind: _Optional[_Union[EntryKind, str]] = ..., time_ms: _Optional[int] = ..., committed: bool = ..., operations: _Optional[_Iterable[_Union[_kv_pb2.Operation, _Mapping]]] = ..., transaction: bool = ..., configuration: _Optional[_Union[Configuration, _Mapping]] = ..., session_id: _Optional[int] = ..., sequence: _Optional[int] = ..., size: _Optional[int] = ..., compare: _Optional[_Iterable[_Union[_kv_pb2.Comparison, _Mapping]]] = ..., otherwise: _Optional[_Iterable[_Union[_kv_pb2.Operation, _Mapping]]] = ..., leases: _Optional[_Union[LoggedLeases, _Mapping]] = ..., delta: _Optional[_Union[LoggedDelta, _Mapping]] = ...) -> None: ...
 
 class Reservation(_message.Message):
     __slots__ = ["address", "id", "learner", "name", "peer_urls"]

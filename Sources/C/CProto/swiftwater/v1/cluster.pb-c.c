@@ -1177,6 +1177,51 @@ void   swiftwater__v1__request_log_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__request_log_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__logged_delta__init
+                     (Swiftwater__V1__LoggedDelta         *message)
+{
+  static const Swiftwater__V1__LoggedDelta init_value = SWIFTWATER__V1__LOGGED_DELTA__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__logged_delta__get_packed_size
+                     (const Swiftwater__V1__LoggedDelta *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__logged_delta__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__logged_delta__pack
+                     (const Swiftwater__V1__LoggedDelta *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__logged_delta__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__logged_delta__pack_to_buffer
+                     (const Swiftwater__V1__LoggedDelta *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__logged_delta__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__LoggedDelta *
+       swiftwater__v1__logged_delta__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__LoggedDelta *)
+     protobuf_c_message_unpack (&swiftwater__v1__logged_delta__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__logged_delta__free_unpacked
+                     (Swiftwater__V1__LoggedDelta *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__logged_delta__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__logged_leases__init
                      (Swiftwater__V1__LoggedLeases         *message)
 {
@@ -4433,7 +4478,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__request_log_request__descriptor
   (ProtobufCMessageInit) swiftwater__v1__request_log_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__request_log_response__field_descriptors[14] =
+static const ProtobufCFieldDescriptor swiftwater__v1__request_log_response__field_descriptors[15] =
 {
   {
     "index",
@@ -4603,11 +4648,24 @@ static const ProtobufCFieldDescriptor swiftwater__v1__request_log_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "delta",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__RequestLogResponse, delta),
+    &swiftwater__v1__logged_delta__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__request_log_response__field_indices_by_name[] = {
   4,   /* field[4] = committed */
   11,   /* field[11] = compare */
   7,   /* field[7] = configuration */
+  14,   /* field[14] = delta */
   0,   /* field[0] = index */
   2,   /* field[2] = kind */
   13,   /* field[13] = leases */
@@ -4620,10 +4678,11 @@ static const unsigned swiftwater__v1__request_log_response__field_indices_by_nam
   3,   /* field[3] = time_ms */
   6,   /* field[6] = transaction */
 };
-static const ProtobufCIntRange swiftwater__v1__request_log_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange swiftwater__v1__request_log_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 16, 14 },
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__request_log_response__descriptor =
 {
@@ -4633,11 +4692,75 @@ const ProtobufCMessageDescriptor swiftwater__v1__request_log_response__descripto
   "Swiftwater__V1__RequestLogResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__RequestLogResponse),
-  14,
+  15,
   swiftwater__v1__request_log_response__field_descriptors,
   swiftwater__v1__request_log_response__field_indices_by_name,
-  1,  swiftwater__v1__request_log_response__number_ranges,
+  2,  swiftwater__v1__request_log_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__request_log_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__logged_delta__field_descriptors[3] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoggedDelta, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "base_revision",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoggedDelta, base_revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value_size",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoggedDelta, value_size),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__logged_delta__field_indices_by_name[] = {
+  1,   /* field[1] = base_revision */
+  0,   /* field[0] = key */
+  2,   /* field[2] = value_size */
+};
+static const ProtobufCIntRange swiftwater__v1__logged_delta__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__logged_delta__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.LoggedDelta",
+  "LoggedDelta",
+  "Swiftwater__V1__LoggedDelta",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__LoggedDelta),
+  3,
+  swiftwater__v1__logged_delta__field_descriptors,
+  swiftwater__v1__logged_delta__field_indices_by_name,
+  1,  swiftwater__v1__logged_delta__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__logged_delta__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue swiftwater__v1__logged_leases__type__enum_values_by_number[3] =

@@ -4387,7 +4387,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__fetch_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__fetch_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__holdings__field_descriptors[11] =
+static const ProtobufCFieldDescriptor swiftwater__v1__holdings__field_descriptors[12] =
 {
   {
     "repairing",
@@ -4521,8 +4521,21 @@ static const ProtobufCFieldDescriptor swiftwater__v1__holdings__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "applied_index",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Holdings, applied_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__holdings__field_indices_by_name[] = {
+  11,   /* field[11] = applied_index */
   3,   /* field[3] = commit_index */
   4,   /* field[4] = configuration */
   8,   /* field[8] = digest */
@@ -4539,7 +4552,7 @@ static const ProtobufCIntRange swiftwater__v1__holdings__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 11, 9 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__holdings__descriptor =
 {
@@ -4549,7 +4562,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__holdings__descriptor =
   "Swiftwater__V1__Holdings",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__Holdings),
-  11,
+  12,
   swiftwater__v1__holdings__field_descriptors,
   swiftwater__v1__holdings__field_indices_by_name,
   2,  swiftwater__v1__holdings__number_ranges,

@@ -50,9 +50,17 @@ extension Installation {
             // Only in a simulation does a leader that contradicts committed entries freeze a member. After a rollback that is no fault.
             if pedigree[machine]?.isRolledBack == true, machine.process?.node.replica.glance().brokenLaw != nil { cutPower(of: machine) }
             advanceArchiver(of: machine)
-            if machine.isLeader, machine.flags.isAutomatic || kind == .recovered, release.hasWriters, oneIn(5) {
-                write(to: machine, isUser: oneIn(5))
-            }
+            guard machine.isLeader, machine.flags.isAutomatic || kind == .recovered, release.hasWriters else { continue }
+            if oneIn(5) { write(to: machine, isUser: oneIn(5)) }
+            edit(at: machine)
+        }
+    }
+
+    private func edit(at machine: Machine) {
+        guard let write = editor?.nextWrite(to: machine) else { return }
+        pedigree[machine]?.wasAskedToWrite = true
+        submit(write, to: machine) { [self] in
+            if case .success = $0.result.applied() { pedigree.noteWrite(on: machine, at: time) }
         }
     }
 

@@ -42,6 +42,7 @@ typedef struct Swiftwater__V1__History Swiftwater__V1__History;
 typedef struct Swiftwater__V1__LostEntries Swiftwater__V1__LostEntries;
 typedef struct Swiftwater__V1__RequestLogRequest Swiftwater__V1__RequestLogRequest;
 typedef struct Swiftwater__V1__RequestLogResponse Swiftwater__V1__RequestLogResponse;
+typedef struct Swiftwater__V1__LoggedDelta Swiftwater__V1__LoggedDelta;
 typedef struct Swiftwater__V1__LoggedLeases Swiftwater__V1__LoggedLeases;
 typedef struct Swiftwater__V1__AddServerRequest Swiftwater__V1__AddServerRequest;
 typedef struct Swiftwater__V1__AddServerResponse Swiftwater__V1__AddServerResponse;
@@ -959,10 +960,35 @@ struct  Swiftwater__V1__RequestLogResponse
   size_t n_otherwise;
   Swiftwater__V1__Operation **otherwise;
   Swiftwater__V1__LoggedLeases *leases;
+  /*
+   * In place of the comparison and the operations.
+   */
+  Swiftwater__V1__LoggedDelta *delta;
 };
 #define SWIFTWATER__V1__REQUEST_LOG_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__request_log_response__descriptor) \
-    , 0, 0, SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_UNSPECIFIED, 0, 0, 0,NULL, 0, NULL, 0, 0, 0, 0,NULL, 0,NULL, NULL }
+    , 0, 0, SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_UNSPECIFIED, 0, 0, 0,NULL, 0, NULL, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL }
+
+
+/*
+ * A compare-and-put whose value is logged as the difference from the value that it replaces.
+ */
+struct  Swiftwater__V1__LoggedDelta
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData key;
+  /*
+   * The key is set if this revision last changed it.
+   */
+  uint64_t base_revision;
+  /*
+   * Of the new value, in bytes.
+   */
+  uint64_t value_size;
+};
+#define SWIFTWATER__V1__LOGGED_DELTA__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__logged_delta__descriptor) \
+    , {0,NULL}, 0, 0 }
 
 
 /*
@@ -1981,6 +2007,25 @@ Swiftwater__V1__RequestLogResponse *
 void   swiftwater__v1__request_log_response__free_unpacked
                      (Swiftwater__V1__RequestLogResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__LoggedDelta methods */
+void   swiftwater__v1__logged_delta__init
+                     (Swiftwater__V1__LoggedDelta         *message);
+size_t swiftwater__v1__logged_delta__get_packed_size
+                     (const Swiftwater__V1__LoggedDelta   *message);
+size_t swiftwater__v1__logged_delta__pack
+                     (const Swiftwater__V1__LoggedDelta   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__logged_delta__pack_to_buffer
+                     (const Swiftwater__V1__LoggedDelta   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__LoggedDelta *
+       swiftwater__v1__logged_delta__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__logged_delta__free_unpacked
+                     (Swiftwater__V1__LoggedDelta *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__LoggedLeases methods */
 void   swiftwater__v1__logged_leases__init
                      (Swiftwater__V1__LoggedLeases         *message);
@@ -2574,6 +2619,9 @@ typedef void (*Swiftwater__V1__RequestLogRequest_Closure)
 typedef void (*Swiftwater__V1__RequestLogResponse_Closure)
                  (const Swiftwater__V1__RequestLogResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__LoggedDelta_Closure)
+                 (const Swiftwater__V1__LoggedDelta *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__LoggedLeases_Closure)
                  (const Swiftwater__V1__LoggedLeases *message,
                   void *closure_data);
@@ -2694,6 +2742,7 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__history__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lost_entries__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__request_log_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__request_log_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__logged_delta__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__logged_leases__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__logged_leases__type__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__add_server_request__descriptor;

@@ -872,10 +872,14 @@ struct  Swiftwater__V1__Holdings
    * As in HelloRequest.
    */
   ProtobufCBinaryData succession;
+  /*
+   * The last entry in its store; 0 during a repair.
+   */
+  uint64_t applied_index;
 };
 #define SWIFTWATER__V1__HOLDINGS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__holdings__descriptor) \
-    , 0, 0, 0, 0, NULL, 0,NULL, 0,NULL, 0, 0, NULL, {0,NULL} }
+    , 0, 0, 0, 0, NULL, 0,NULL, 0,NULL, 0, 0, NULL, {0,NULL}, 0 }
 
 
 /*
