@@ -30,5 +30,7 @@ let package = Package(
                 .product(name: "SwiftwaterClient", package: "swiftwater-client"),
                 .product(name: "Logging", package: "swift-log"),
             ], path: "Driver"),
+        .executableTarget(
+            name: "InterfaceLoad", dependencies: [.product(name: "SwiftwaterClient", package: "swiftwater-client")], path: "InterfaceLoad"),
     ]
 )

@@ -4,8 +4,9 @@ Each store has three members on loopback, with fsync and without TLS, and holds 
 A load such as 8 × 32 has 8 connections with 32 requests in flight on each. A batch is one request for 32 keys: a transaction, MSET or
 MGET, multi or multiRead. Rates and CPU time count keys, and CPU time is that of all three members.
 
-`swiftwater bench` loads Swiftwater. The others get a small client in C, which checks every response. Valkey's writes share one WAIT and
-WAITAOF for each pipeline. Before measuring, both followers are stopped: a write must wait until they continue.
+`swiftwater bench` loads Swiftwater. The others get a small client in C, which checks every response and leaves more of the cores to the
+servers. So compare CPU time rather than rates. Valkey's writes share one WAIT and WAITAOF for each pipeline.
+Before measuring, both followers are stopped: a write must wait until they continue.
 
 Needs cc. `scripts/setup peers` runs first, and installs Valkey, ZooKeeper and Java.
 """
