@@ -18,5 +18,5 @@ def test_every_route_keeps_to_its_schema(cluster):
     cluster.run(Path(sys.executable).with_name("schemathesis"), "--config-file", Path(__file__).with_name("schemathesis.toml"), "run",
                 f"http://{cluster.http[0]}/openapi.json", "--exclude-path", "/v1/events", "--exclude-path", "/v1/kv/watch",
                 "--max-examples", EXAMPLES, "--seed", 1, "--generation-database", "none", "--no-color", "--request-timeout", 60,
-                status=0, timeout=None)
+                env={"SCHEMATHESIS_HOOKS": str(Path(__file__).with_name("fuzz_hooks.py"))}, status=0, timeout=None)
     assert cluster.clients[0].get("/livez").is_success

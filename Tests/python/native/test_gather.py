@@ -175,3 +175,16 @@ def test_rates_and_top_count_each_call_once(cluster, api):
     assert requests_of("get", top) == earlier + 130 and requests_of("gather", top) == 0
     prefixes = {row["name"]: (row["requests"], row["refused"]) for row in top["prefixes"]}
     assert (prefixes["jobs/"], prefixes["free/"]) == ((101, len(refused)), (30, 0))
+
+
+@pytest.mark.cluster(members=1)
+def test_json_refuses_a_number_that_it_would_have_to_round(cluster):
+    def increment(amount):
+        call = '{"key": "n", "by": %s}' % amount
+        alone = httpx.post(f"http://{cluster[0].endpoint}/v1/kv/increment", content=call).json()
+        gathered = httpx.post(f"http://{cluster[0].endpoint}/v1/kv/gather", content='{"calls": [{"increment": %s}]}' % call).json()
+        return alone.get("code"), gathered["results"][0].get("error", {}).get("code")
+
+    assert increment("2e1") == (None, None)
+    for amount in "-9223372036854775809", "9007199254740993.0":
+        assert increment(amount) == ("INVALID_ARGUMENT", "INVALID_ARGUMENT")

@@ -120,7 +120,8 @@ extension JSONReadable where Self: FixedWidthInteger {
             switch json {
             case .unsigned(let number): Self(exactly: number)
             case .integer(let number): Self(exactly: number)
-            case .number(let number): Self(exactly: number)
+            // A larger one may have been rounded.
+            case .number(let number): abs(number) < 0x1p53 ? Self(exactly: number) : nil
             default: throw BadRequest.wrongType
             }
         guard let exact else { throw BadRequest(value: " must be a whole number from \(Self.min) to \(Self.max)") }
