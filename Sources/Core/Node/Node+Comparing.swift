@@ -78,7 +78,9 @@ extension Node {
         note(member, contradicts: replica.entries(replacedBy: holdings), into: &effects)
         if member == replica.leader { replica.installsFrom = .zero }
         // A delta that another member has applied is sound, so the fault is here.
-        if let index = replica.damagedIndex, holdings.applied >= index { effects.group.failure = effects.group.failure ?? .diverged(at: index) }
+        if let index = replica.damagedIndex, holdings.applied >= index {
+            effects.group.failure = effects.group.failure ?? .diverged(at: index)
+        }
         guard let own = comparing.digest, let theirs = holdings.digest, theirs.index == own.index else { return }
         comparing.others = comparing.others.filter { $0.member != member } + [(member, theirs)]
         let agreeing = comparing.others.count { $0.digest == theirs }

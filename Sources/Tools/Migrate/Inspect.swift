@@ -48,7 +48,8 @@ extension InspectArguments: Tool {
         if BackupFile.isFile(directory) { return Self.inspected(backup: directory, format) }
         let image: ReadOnlyDirectory
         do { image = try ReadOnlyDirectory(path: directory) } catch { return Self.refusal(error).printed }
-        var printer = RecordPrinter(format, from: Index(from), limit: limit ?? .max, expander: DeltaExpander { Salvage.snapshot(in: image) })
+        let expander = DeltaExpander { Salvage.snapshot(in: image) }
+        var printer = RecordPrinter(format, from: Index(from), limit: limit ?? .max, expander: expander)
         let inspection = Storage.inspect(image) { frame in
             guard records else { return }
             let text = printer.lines(frame).map { $0 + "\n" }.joined()

@@ -27,7 +27,9 @@ struct DeltaEncoder {
 
     private mutating func encode(_ proposal: Proposal, _ core: borrowing ReplicaCore) -> Bytes? {
         guard proposal.kind == .command, core.keyspace.featureLevel >= .deltas else { return nil }
-        guard let put = CompareAndPut(proposal.data, version: proposal.version), put.value.count >= DeltaCommand.leastValueSize else { return nil }
+        guard let put = CompareAndPut(proposal.data, version: proposal.version), put.value.count >= DeltaCommand.leastValueSize else {
+            return nil
+        }
         // The cluster must be able to do without a member whose base is damaged, and to repair it.
         guard core.raft.configuration.members.count(where: \.isVoter) >= 3 else { return nil }
         if core.limits.sabotage == .deltaBaseNotApplied {
