@@ -35,6 +35,9 @@ struct LawTests {
         }
     }
 
+    @Test("A leader with a hung disk stays if the quorum that could replace it has a disk that has stalled since its trial")
+    func stalledSinceTrial() { #expect(violation(Plan(.laws, seed: 741_002_249)) == nil) }
+
     @Test("Half of the service is the least that passes, and only at the members that are compared")
     func shortfall() {
         var (good, poor) = (ServiceRecord.Period(members: 2), ServiceRecord.Period(members: 2))

@@ -69,10 +69,13 @@ extension Raft {
         }
     }
 
-    /// Whether the other voters that answer, and have this entry on disk, could elect one of themselves.
+    /// Whether the other voters that answer, and have this entry on disk, could elect one of themselves. A disk that has stalled since
+    /// then cannot store a vote.
     private func othersHaveStored(_ index: Index) -> Bool {
         let able = peers.count {
-            electorate.includes($0.id) && $0.match >= index && now - $0.lastContact <= parameters.electionTimeout.upperBound
+            let answers = now - $0.lastContact <= parameters.electionTimeout.upperBound
+            let hasStored = $0.match >= index && !hasStalledDisk($0.id, at: now)
+            return electorate.includes($0.id) && answers && hasStored
         }
         return able >= (sabotage == .stepsDownInVain ? 1 : electorate.quorum)
     }
