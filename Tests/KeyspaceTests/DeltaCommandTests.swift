@@ -61,6 +61,17 @@ import Testing
         #expect(deltas == 299 && (150..<290).contains(bases.count))
     }
 
+    @Test("Only a comparison that fixes the key's last change makes a compare-and-put")
+    func otherComparisons() {
+        for relation in Condition.Relation.allCases {
+            for target in [Condition.Target.modified(300), .created(300), .version(300), .lease(300), .value(.data("v"))] {
+                let transaction = Transaction(if: [Condition(.key(key), relation, target)], [.set(key: key, value: .data("v"))])
+                let put = CompareAndPut(Command.fold(Command.transaction(transaction).encode(), awaited: 0), version: 3)
+                #expect(put?.revision == (relation == .equal && target == .modified(300) ? 300 : nil))
+            }
+        }
+    }
+
     @Test("A delta for another base changes nothing")
     func wrongBase() throws {
         var keyspace = try store()

@@ -11,9 +11,7 @@ public struct CompareAndPut {
     /// Nil for any other command.
     public init?(_ command: Bytes, version: UInt64) {
         guard let set = command.withUnsafeBytes({ PlainSet($0, version: version) }), let conditionRange = set.condition else { return nil }
-        var fields = FieldReader(command[conditionRange])
-        guard let condition = try? Condition(from: &fields), condition.relation == .equal, case .modified(let revision) = condition.target
-        else { return nil }
+        guard let revision = Condition.requiredRevision(command[conditionRange]) else { return nil }
         self.version = version
         self.command = command
         self.revision = revision

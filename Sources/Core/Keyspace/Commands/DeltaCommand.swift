@@ -31,6 +31,11 @@ public struct DeltaCommand {
         valueSize = Int(size)
     }
 
+    /// False for random and encrypted values. It reads only a few words.
+    public static func mayShorten(_ value: Bytes, against base: Bytes) -> Bool {
+        value.withUnsafeBytes { value in base.withUnsafeBytes { Delta.mayBeRelated(value, $0) } }
+    }
+
     /// The data of an entry, with `Entry.headroom`. Nil unless the delta saves half of the value.
     public static func encode(_ put: CompareAndPut, against base: Bytes) -> Bytes? {
         let delta = put.value.withUnsafeBytes { value in
@@ -65,6 +70,14 @@ extension Entry {
 extension Keyspace {
     /// An expansion is charged by its size, so that turns and replays are bounded as if the log had whole values.
     private static let expandedBytesPerWork = 64
+
+    /// A key's data, if this revision last changed it.
+    public borrowing func data(of key: Bytes, modifiedAt revision: UInt64) -> Bytes? {
+        guard let record = contents.map.record(for: key), record.modified == revision, case .data(let data) = record.value else {
+            return nil
+        }
+        return data
+    }
 
     /// The entry to apply in place of a delta. If its comparison fails, the value is not needed, and the outline serves.
     mutating func expand(_ entry: Entry) throws(Unapplicable) -> Entry {

@@ -60,6 +60,18 @@ extension Condition {
         }
     }
 
+    /// For `CompareAndPut`: the revision in `modified(key) == revision`. Nil for any other comparison of one key.
+    static func requiredRevision(_ encoded: Bytes) -> UInt64? {
+        let start = encoded.withUnsafeBytes { bytes -> Int? in
+            var at = 1
+            guard PlainSet.counted(bytes, &at) != nil, PlainSet.pass(Relation.equal.rawValue, bytes, &at) else { return nil }
+            return PlainSet.pass(Code.modified, bytes, &at) ? at : nil
+        }
+        guard let start else { return nil }
+        var fields = FieldReader(encoded[start..<encoded.count])
+        return try? fields.number()
+    }
+
     init(from fields: inout FieldReader) throws(Command.Failure) {
         let keys = try KeyRange(from: &fields)
         let code = try fields.byte()

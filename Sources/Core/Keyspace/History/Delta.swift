@@ -58,7 +58,7 @@ enum Delta {
 
     /// Whether the two share a word at the same distance from their starts, or from their ends. This spares random and encrypted values
     /// the search. It skips the first bytes, which are a header in many encrypted values.
-    private static func mayBeRelated(_ value: UnsafeRawBufferPointer, _ base: UnsafeRawBufferPointer) -> Bool {
+    static func mayBeRelated(_ value: UnsafeRawBufferPointer, _ base: UnsafeRawBufferPointer) -> Bool {
         let shorter = min(value.count, base.count)
         guard shorter >= 16 * word else { return false }
         return stride(from: 6 * word, through: shorter - word, by: shorter / 16).contains { distance in

@@ -36,12 +36,14 @@ struct DeltaEncoder {
             let proposed = proposedValues.updateValue(put.value, forKey: put.key)
             return proposed.flatMap { DeltaCommand.encode(put, against: $0) }
         }
+        let base = core.keyspace.data(of: put.key, modifiedAt: put.revision)
+        // A key with encrypted values needs no checksum.
+        if let base, !DeltaCommand.mayShorten(put.value, against: base) { return nil }
         // Deleted keys leave the table only this way.
         if term != core.raft.term || checksums.count > min(2 * core.keyspace.count + 1_024, Self.mostKeys) { checksums = [:] }
         term = core.raft.term
-        guard let expected = checksums.updateValue(Self.checksum(of: put.value), forKey: Self.checksum(of: put.key)) else { return nil }
-        guard case (.data(let base)?, put.revision) = core.keyspace.value(of: put.key) else { return nil }
-        guard let data = DeltaCommand.encode(put, against: base), Self.checksum(of: base) == expected else { return nil }
+        let expected = checksums.updateValue(Self.checksum(of: put.value), forKey: Self.checksum(of: put.key))
+        guard let base, let data = DeltaCommand.encode(put, against: base), Self.checksum(of: base) == expected else { return nil }
         return data
     }
 
