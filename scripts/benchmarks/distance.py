@@ -161,6 +161,8 @@ def snapshot_ms(cluster: Cluster, megabytes: int) -> float:
 
     wait_for("the learner to catch up", has_caught_up)
     milliseconds = 1000 * (time.monotonic() - began)
+    # After a snapshot, etcd 3.6 takes itself to be far behind, and serves no client, until it applies another entry.
+    put(leader)
     require(wait_for("the learner to serve", lambda: count(b"data/", b"data0")) == SNAPSHOT_KEYS, "the learner lacks keys")
     return milliseconds
 
