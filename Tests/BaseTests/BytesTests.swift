@@ -56,6 +56,18 @@ func randomBytes(_ random: inout SplitMix64, below bound: UInt64) -> Bytes {
         #expect(copy == piece && !copy.pinsMore && address(copy) != address(piece))
     }
 
+    @Test("the first byte that differs decides the order, at every length and place")
+    func firstDifference() {
+        for count in 1...33 {
+            for place in 0..<count {
+                let start = [UInt8](repeating: 7, count: place)
+                let lower = Bytes(start + [0x7f] + [UInt8](repeating: 0xff, count: count - place - 1))
+                let higher = Bytes(start + [0x80] + [UInt8](repeating: 0, count: count - place - 1))
+                #expect(lower < higher && !(higher < lower) && lower != higher)
+            }
+        }
+    }
+
     @Test("order is byte order, as of unsigned numbers; equal bytes hash alike", arguments: [1, 2])
     func order(seed: UInt64) {
         var random = SplitMix64(seed: seed)

@@ -95,6 +95,15 @@ import Testing
         #expect(map.count == 0)
     }
 
+    @Test("keys with one head are found among others", arguments: [0x2f, 0xff] as [UInt8])
+    func equalHeads(byte: UInt8) {
+        let keys = [Bytes([0])] + (0..<40).map { Bytes([UInt8](repeating: byte, count: 16) + [2 * $0]) } + [Bytes([0xfe])]
+        var map = OrderedMap()
+        for key in keys { map.update(key) { _ in record(key, 1) } }
+        #expect(map.all.map(\.key) == keys.sorted())
+        #expect(keys.allSatisfy { map.record(for: $0)?.key == $0 && map.record(for: Bytes($0.array + [1])) == nil })
+    }
+
     @Test("iteration starts at, or behind, any key, there or not")
     func iteration() {
         var random = SplitMix64(seed: 11)

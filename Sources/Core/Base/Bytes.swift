@@ -223,11 +223,13 @@ extension Bytes: CustomStringConvertible {
 @inlinable
 func compareBytes(_ a: UnsafeRawBufferPointer, _ b: UnsafeRawBufferPointer, _ count: Int) -> Int {
     var offset = 0
-    while offset + 8 <= count {
-        let x = a.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
-        let y = b.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+    while count >= 8, offset < count {
+        // The last word overlaps the one before it.
+        let start = min(offset, count - 8)
+        let x = a.loadUnaligned(fromByteOffset: start, as: UInt64.self)
+        let y = b.loadUnaligned(fromByteOffset: start, as: UInt64.self)
         if x != y { return x.bigEndian < y.bigEndian ? -1 : 1 }
-        offset += 8
+        offset &+= 8
     }
     while offset < count {
         if a[offset] != b[offset] { return a[offset] < b[offset] ? -1 : 1 }

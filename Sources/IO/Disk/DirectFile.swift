@@ -41,7 +41,8 @@ struct DirectFile {
 
     /// It stays as it is as long as this file does.
     mutating func memory() -> UnsafeMutableRawBufferPointer {
-        let aligned = aligned ?? AlignedMemory(size: memoryBytes, alignment: Format.blockBytes)
+        if let aligned { return aligned.bytes }
+        let aligned = AlignedMemory(size: memoryBytes, alignment: Format.blockBytes)
         self.aligned = aligned
         return aligned.bytes
     }

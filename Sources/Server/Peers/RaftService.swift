@@ -101,7 +101,7 @@ final class RaftService {
             [unowned self] call, span throws(Wire.DecodeFailure) in
             let (header, writes, traceparents) = try codec.decodePropose(span)
             // A probe tests the real link, so it passes the fault switch.
-            if writes.isEmpty, engine.node.objection(to: header, from: call.certificate?.name, now: peers.loop.now) == nil {
+            if writes.isEmpty, engine.node.objection(to: header, from: call.certificateName, now: peers.loop.now) == nil {
                 return call.reply(codec.encode([ForwardResult](), peers.header(to: 0)))
             }
             guard accepts(header, call) else { return peers.answerInVain(call) }
@@ -139,7 +139,7 @@ final class RaftService {
                     let offer = try codec.decodeTunnelMessage(span)
                     guard engine.node.peer(offer.header.from) != nil else { return call.fail(.noMember) }
                     // The fault switch acts on the messages within.
-                    if let reason = engine.node.objection(to: offer.header, from: call.certificate?.name, now: peers.loop.now) {
+                    if let reason = engine.node.objection(to: offer.header, from: call.certificateName, now: peers.loop.now) {
                         return call.fail(Status(.failedPrecondition, reason))
                     }
                     peers.tunnels.accept(offer, by: call)
@@ -166,8 +166,9 @@ final class RaftService {
     /// Whether a message is meant for this member; otherwise the call is refused and the message not looked at. (What a
     /// fault drops is not even refused.) `isOpen`: any member's certificate will do.
     private func accepts(_ header: Header, _ call: ServerCall, isOpen: Bool = false) -> Bool {
-        let certified = isOpen ? nil : call.certificate?.name
-        guard let reason = engine.node.objection(to: header, from: certified, now: peers.loop.now) else {
+        let peers = peers
+        let certified = isOpen ? nil : call.certificateName
+        guard let reason = engine.node.objection(to: header, from: certified, now: Loop.now) else {
             call.meterConnection(with: peers.traffic[header.from]?.bytes)
             return peers.hears(header.from)
         }
@@ -222,19 +223,7 @@ final class RaftService {
             defer { if call.isClosed, let sender, leaderStreams[sender] === call { leaderStreams[sender] = nil } }
             do throws(Wire.DecodeFailure) {
                 let message = try codec.decodeAppendEntries(span)
-                guard accepts(Header(message), call) else { return }
-                if let sender, sender != message.from {
-                    return call.fail(Status(.invalidArgument, "this stream is member \(sender)'s, not member \(message.from)'s"))
-                }
-                if sender == nil {
-                    // A newcomer does not know its leader as a member yet. All unknown senders count as one.
-                    call.preferConnection(of: engine.node.replica.configuration[message.from]?.id.rawValue ?? 0)
-                    call.widenConnection(toCarry: engine.node.replica.maxInflightBytes)
-                    forgetAtEnd(call, of: message.from)
-                }
-                sender = message.from
-                leaderStreams[message.from] = call
-                engine.input.turn.messages.append(message)
+                if take(message, on: call, of: sender) { sender = message.from }
             } catch {
                 call.fail(error)
             }
@@ -244,6 +233,24 @@ final class RaftService {
             if peers.faults?.link(to: peers.name(of: leader))?.dropsFrom != true { engine.input.turn.partFrom = leader }
         }
         call.onHalfClose = { call.finish() }
+    }
+
+    /// False if the message is refused or dropped. `sender` is nil for a stream's first message.
+    private func take(_ message: Message, on call: ServerCall, of sender: MemberID?) -> Bool {
+        guard accepts(Header(message), call) else { return false }
+        if let sender, sender != message.from {
+            call.fail(Status(.invalidArgument, "this stream is member \(sender)'s, not member \(message.from)'s"))
+            return false
+        }
+        if sender == nil {
+            // A newcomer does not know its leader as a member yet. All unknown senders count as one.
+            call.preferConnection(of: engine.node.replica.configuration[message.from]?.id.rawValue ?? 0)
+            call.widenConnection(toCarry: engine.node.replica.maxInflightBytes)
+            forgetAtEnd(call, of: message.from)
+        }
+        leaderStreams[message.from] = call
+        engine.input.turn.messages.append(message)
+        return true
     }
 
     private func forgetAtEnd(_ stream: ServerCall, of sender: MemberID) {

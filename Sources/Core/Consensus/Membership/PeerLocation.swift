@@ -40,9 +40,9 @@ extension HostPort {
         guard let scheme = ["http://", "https://", "unix://", "unixs://"].first(where: url.hasPrefix), Configuration.isURL(url) else {
             return nil
         }
-        let rest = url.dropFirst(scheme.count)
-        guard !rest.contains(where: "/?#@,".contains) else { return nil }
-        self.init(String(rest))
+        let rest = url.utf8.dropFirst(scheme.utf8.count)
+        guard !"/?#@,".utf8.contains(where: rest.contains) else { return nil }
+        self.init(String(decoding: rest, as: UTF8.self))
     }
 }
 
@@ -50,7 +50,8 @@ extension String {
     /// HOST:PORT of a `PeerLocation.endpoint`.
     public var endpointAddress: String { HostPort(url: self)?.description ?? self }
 
-    fileprivate var hasControlCharacter: Bool { unicodeScalars.contains { $0.properties.generalCategory == .control } }
+    /// Unicode's category Cc, which never changes.
+    fileprivate var hasControlCharacter: Bool { unicodeScalars.contains { $0.value < 0x20 || 0x7f...0x9f ~= $0.value } }
 }
 
 extension Configuration {

@@ -145,7 +145,9 @@ extension Node {
         let (at, found) = heads.withUnsafeBufferPointer { heads in
             var low = Self.firstHead(heads, notBefore: head)
             var high = low
-            while high < heads.count, heads[high] == head { high += 1 }
+            if high < heads.count, heads[high] == head { high += 1 }
+            // Keys with a long common part, as in Kubernetes, can all have one head.
+            if high < heads.count, heads[high] == head { high = head == .max ? heads.count : Self.firstHead(heads, notBefore: head + 1) }
             while low < high {
                 let middle = (low + high) / 2
                 let side = order(middle)

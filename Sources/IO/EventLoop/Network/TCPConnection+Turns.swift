@@ -12,7 +12,7 @@ extension TCPConnection {
     /// reported. Beyond this many, waiting sockets are parked: not polled, at the cost of two system calls.
     private static let mostPolledInVain = 512
 
-    var mayReadNow: Bool { isReadFirst || !waitsForTurn && loop.slice.allowsRead(at: loop.now) }
+    var mayReadNow: Bool { isReadFirst || !waitsForTurn && loop.slice.allowsRead(at: Loop.now) }
 
     func waitForTurn() {
         if loop.slice.isHeld || !waitsForTurn && loop.waitingReads >= Self.mostPolledInVain {

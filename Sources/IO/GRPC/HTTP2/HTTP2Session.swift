@@ -71,6 +71,7 @@ class HTTP2Session {
 
     /// Why this connection must be closed at once, for the log.
     final private(set) var failure: String?
+    final var hasFailed: Bool { failure != nil }
     /// Closing is not enough: what the kernel has not delivered yet must not arrive any more.
     private(set) var mustReset = false
     /// Some call ended here before it was answered, and may be on its way still.

@@ -140,6 +140,7 @@ public final class ServerCall: ServerStream, ListedCall, @unchecked Sendable {
 
     /// Who the client is, by its certificate; nil without one.
     public var certificate: Certificate? { session?.certificate }
+    public var certificateName: String? { session?.certificate?.name }
     /// Whether the client's certificate is a member's.
     public var isMember: Bool { session?.access == .member && session?.certifiedCaller != .anonymous }
     public var policy: MethodPolicy { serverMethod?.policy ?? MethodPolicy(.client) }
@@ -147,7 +148,7 @@ public final class ServerCall: ServerStream, ListedCall, @unchecked Sendable {
     public var isStranger: Bool { session?.access == .stranger }
 
     /// No answer is wanted any more: it was given, or the call was cancelled, or its deadline passed.
-    public var isClosed: Bool { phase != .running || session?.failure != nil }
+    public var isClosed: Bool { phase != .running || session?.hasFailed == true }
 
     /// Ends the call with `status`, a quarter of its time after its deadline. The client's own timer then comes first, unless this clock is
     /// far off.

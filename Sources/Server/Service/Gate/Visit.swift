@@ -50,7 +50,7 @@ public final class Visit {
 
     convenience init(_ call: ServerCall) {
         self.init(by: call.caller, named: call.certificate?.user ?? Bytes(), from: call.peerAddress, to: call.method.bytes, call.clearance)
-        (hasToken, memberName) = (call.hasToken, call.caller == .member ? call.certificate?.name : nil)
+        (hasToken, memberName) = (call.hasToken, call.caller == .member ? call.certificateName : nil)
         isCounted = clearance == .data || MethodRules(path: call.path)?.rates == .counted
     }
 
