@@ -8,8 +8,7 @@ process. Small and large mean:
   range             10 or 10,000 keys with values of 100 bytes
   transaction       2 or 100 sets
 
-A lock is free, and is released again. `scripts/setup interfaces` runs first if Valkey is among the stores. The Swift client's
-first build takes about ten minutes.
+A lock is free, and is released again. `scripts/setup interfaces` runs first if Valkey is among the stores.
 """
 
 import base64
@@ -46,6 +45,7 @@ def add_options(parser: ArgumentParser) -> None:
     add_names(parser, "--stores", ("swiftwater", "etcd", "valkey"))
     add_number(parser, "--seconds", 0.3, "length of one measurement")
     add_number(parser, "--rounds", 3, "rounds")
+    parser.add_argument("--swift", action="store_true", help="also time the Swift library, whose first build takes about 15 minutes")
 
 
 def timed(calls: Calls, seconds: float) -> Figures:
@@ -207,12 +207,13 @@ def run(rig: Rig, options: Namespace) -> object:
     with contextlib.ExitStack() as stack:
         if "swiftwater" in options.stores:
             subprocess.run([ROOT / "scripts/typescript", "build"], check=True)
-            subprocess.run([ROOT / "scripts/test-library", "load"], stdout=sys.stderr, check=True)
             ours = leader_of(Swiftwater(rig))
             subjects["Python"] = program(*python, "blocking", ours.address)
             subjects["asyncio"] = program(*python, "asyncio", ours.address)
             subjects["TypeScript"] = program("node", folder / "interface_load.mjs", ours.address)
-            subjects["Swift"] = program(ROOT / ".build-library/release/InterfaceLoad", ours.address)
+            if options.swift:
+                subprocess.run([ROOT / "scripts/test-library", "load"], stdout=sys.stderr, check=True)
+                subjects["Swift"] = program(ROOT / ".build-library/release/InterfaceLoad", ours.address)
             subjects["JSON"] = in_process(lambda connections: json_api(ours, connections))
             subjects["etcd's API"] = in_process(lambda connections: etcd_api(ours, connections))
             subjects["Command line"] = in_process(lambda _: command_line(rig.programs / "swiftwater", ours, is_etcdctl=False))
