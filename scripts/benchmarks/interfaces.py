@@ -200,6 +200,8 @@ def run(rig: Rig, options: Namespace) -> object:
         fill(leader)
         return leader
 
+    if options.swift:
+        subprocess.run([ROOT / "scripts/test-library", "load"], stdout=sys.stderr, check=True)
     folder = Path(__file__).parent / "rig"
     # This process has other stubs under the package's name.
     python = ["env", f"PYTHONPATH={ROOT}/swiftwater-python/src", sys.executable, folder / "interface_load.py"]
@@ -212,7 +214,6 @@ def run(rig: Rig, options: Namespace) -> object:
             subjects["asyncio"] = program(*python, "asyncio", ours.address)
             subjects["TypeScript"] = program("node", folder / "interface_load.mjs", ours.address)
             if options.swift:
-                subprocess.run([ROOT / "scripts/test-library", "load"], stdout=sys.stderr, check=True)
                 subjects["Swift"] = program(ROOT / ".build-library/release/InterfaceLoad", ours.address)
             subjects["JSON"] = in_process(lambda connections: json_api(ours, connections))
             subjects["etcd's API"] = in_process(lambda connections: etcd_api(ours, connections))
