@@ -103,12 +103,15 @@ def test_leaving_an_experiment_heals_the_cluster(page, up, title, leave):
 
 def test_a_step_is_replayed_slowly_up_to_its_end(page, up):
     old = up.leader()
-    experiment = choose(page, "Stop the leader, write")
-    for place in range(3):
-        take_step(page, experiment, place)
 
     def role():
         return page.page.text_content(f"#lab-ring [aria-label={old}] .role")
+    # A replay begins 400 ms before its step. The page must have known the leader by then.
+    page.until(lambda: role() == "★ leader", role)
+    page.page.wait_for_timeout(500)
+    experiment = choose(page, "Stop the leader, write")
+    for place in range(3):
+        take_step(page, experiment, place)
     experiment.get_by_role("button", name="Replay").first.click()
     assert page.page.input_value("#speed") == "0.25"
     page.until(lambda: page.text("#pause") == "Play", "the replay ends by itself")
