@@ -11,7 +11,7 @@ from kubeadm_checks import OBJECTS, create, objects, stored
 from switch_steps import assert_keeps_etcd_out, kill, tool
 
 OLD = os.environ.get("SWIFTWATER_OLD_BIN_DIR")
-pytestmark = [pytest.mark.suite(slow=True, needs=("kubeadm", "kube-apiserver"), needs_root=True, seconds=180),
+pytestmark = [pytest.mark.suite(slow=True, stage="upgrade", needs=("kubeadm", "kube-apiserver"), needs_root=True, seconds=180),
               pytest.mark.timeout(600 * SCALE), pytest.mark.skipif(not OLD, reason="needs the previous release: run scripts/upgrade-test")]
 
 

@@ -46,7 +46,7 @@ class Suite:
     needs: tuple[str, ...] = ()
     # Further groups of scripts/setup.
     setup: tuple[str, ...] = ()
-    # A slow suite with a stage of its own, by this name.
+    # A slow suite with a stage of its own, by this name. Those of `upgrade` need an earlier release, so scripts/upgrade-test runs them.
     stage: str = ""
     # Without root, it is skipped.
     needs_root: bool = False

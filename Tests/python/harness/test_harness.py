@@ -101,7 +101,10 @@ def test_outcomes(output, status, counts):
 
 @pytest.mark.main_path
 def test_every_suite_is_in_a_stage():
-    staged = {name for stage in STAGES.values() for name in stage.phases}
+    upgrades = {name for name, suite in plan.SUITES.items() if "SWIFTWATER_OLD_BIN_DIR" in suite.path.read_text()} - {Path(__file__).stem}
+    assert upgrades == set(re.findall(r"(test_\w+)\.py", (ROOT / "scripts/upgrade-test").read_text()))
+    assert upgrades.isdisjoint(STAGES["slow"].phases), "without an earlier release, they fail that stage"
+    staged = {name for stage in STAGES.values() for name in stage.phases} | upgrades
     assert staged == set(plan.EVERYTHING)
     assert {path.stem for path in (ROOT / "Tests").rglob("test_*.py")} <= staged
     assert sorted(target for name in STAGES["basic"].phases for target in plan.SWIFT.get(name, ())) == plan.TARGETS

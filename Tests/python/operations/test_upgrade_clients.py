@@ -23,7 +23,7 @@ OLD = Path(os.environ.get("SWIFTWATER_OLD_BIN_DIR", "/nonexistent")).resolve()
 OLD_COMMIT = "75c05b3f"
 # No lease expires during the test, so a contender that loses its place is at fault.
 TTL = 600
-pytestmark = [pytest.mark.suite(seconds=120, slow=True),
+pytestmark = [pytest.mark.suite(seconds=120, slow=True, stage="upgrade"),
               pytest.mark.skipif(not OLD.exists(), reason="needs the programs of 0.5.0: run scripts/upgrade-test")]
 clients = test_client_rules.clients
 

@@ -10,7 +10,7 @@ from recovery_steps import keys, printed, write
 
 OLD = os.environ.get("SWIFTWATER_OLD_BIN_DIR")
 WAY_FORWARD = "too old for a rolling upgrade: stop every member that is older than 0.5.0, and start it with the new version"
-pytestmark = [pytest.mark.suite(seconds=60, slow=True),
+pytestmark = [pytest.mark.suite(seconds=60, slow=True, stage="upgrade"),
               pytest.mark.skipif(not OLD, reason="needs a release before 0.5.0: run scripts/upgrade-test 4870af22")]
 
 

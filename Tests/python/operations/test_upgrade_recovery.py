@@ -11,7 +11,7 @@ from recovery_steps import follow, keys, rebuild, voters, write
 from switch_steps import kill
 
 OLD = os.environ.get("SWIFTWATER_OLD_BIN_DIR")
-pytestmark = [pytest.mark.suite(seconds=60, slow=True),
+pytestmark = [pytest.mark.suite(seconds=60, slow=True, stage="upgrade"),
               pytest.mark.skipif(not OLD, reason="needs the previous release: run scripts/upgrade-test")]
 
 
