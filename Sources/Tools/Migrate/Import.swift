@@ -87,7 +87,7 @@ extension ImportArguments: Tool {
             var keyspace = Keyspace()
             let source =
                 if let etcd {
-                    try RestoreSource(etcd: download(from: etcd, near: dataDir), into: &keyspace)
+                    try RestoreSource(etcd: download(from: etcd, near: dataDir), loss, into: &keyspace)
                 } else {
                     try RestoreSource(etcdAt: path, follows: follow, loss, into: &keyspace)
                 }

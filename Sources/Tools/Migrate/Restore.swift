@@ -147,7 +147,7 @@ struct RestoreSource {
                 let summary = try file.read(into: &keyspace)
                 self = RestoreSource(summary, keyspace, remarks: [])
             } else if file.isPipe {
-                self = try RestoreSource(etcd: try file.etcdSnapshot(bufferedNear: directory), into: &keyspace)
+                self = try RestoreSource(etcd: try file.etcdSnapshot(bufferedNear: directory), loss, into: &keyspace)
             } else {
                 self = try RestoreSource(etcdAt: path, loss, into: &keyspace)
             }

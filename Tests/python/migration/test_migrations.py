@@ -122,13 +122,20 @@ def test_restores_fill_an_empty_volume_and_give_short_new_revisions(rig):
             last = store.ask("Put", key=b"other").header.revision
 
 
-def test_a_copy_of_etcds_database_is_restored_with_a_warning(rig):
+def test_every_reader_needs_consent_for_a_copy_of_etcds_database(rig):
     etcd = Etcd(rig).start()
     etcd.ask("Put", key=b"k")
     equal(Server(rig).make("restore", etcd.save())["warnings"], [])
     etcd.kill()
     copy = (etcd.data / "member/snap/db").rename(rig.directory / "copy.db")
-    true("acknowledged writes" in Server(rig).make("restore", copy)["warnings"][0], "the warning is missing")
+    readers = ["restore copy.db --data-dir", "restore - --data-dir", "import --from-etcd copy.db --data-dir",
+               "import --follow --from-etcd copy.db --data-dir", "etcd-snapshot copy.db", "etcd-snapshot -"]
+    for number, reader in enumerate(readers):
+        line = f"cat copy.db | {rig.binaries / 'swiftwater'} {reader} out{number}"
+        said = rig.run("sh", "-c", line, status=65).stderr
+        true("may be missing" in said and "--accept-loss" in said and not (rig.directory / f"out{number}").exists(), said)
+        true("may be missing" in rig.run("sh", "-c", f"{line} --accept-loss", status=0).stdout, "the warning is missing")
+    true("may be missing" in rig.swiftwater("inspect", copy, status=0).stdout, "inspect only reports")
 
 
 def test_the_marker_of_a_bumped_revision_is_no_damage(rig):
@@ -139,7 +146,7 @@ def test_the_marker_of_a_bumped_revision_is_no_damage(rig):
     etcd.call("Compact", rpc.CompactionRequest(revision=revision, physical=True))
     file, size = etcd.save(), etcd.ask("Range", key=b"marker").kvs[0].ByteSize()
     file.write_bytes(file.read_bytes()[:-32].replace(struct.pack("<II", 17, size), struct.pack("<II", 17, 0)))
-    store.make("restore", file)
+    store.make("restore", file, "--accept-loss")
     equal((store.start().get(b"k"), store.get(b"marker")), (b"v", None))
 
 

@@ -8,10 +8,10 @@ import TLS
 
 extension RestoreSource {
     /// Reads a snapshot, or a database. A database in a member's folder lacks the newest writes, so the log beside it is replayed.
-    /// `follows`: the store will follow that etcd. `loss` is nil for a command that cannot accept one.
+    /// `follows`: the store will follow that etcd. `loss` is nil for a command that only reports.
     init(etcdAt path: String, follows: Bool = false, _ loss: LossGuard?, into keyspace: inout Keyspace) throws(ToolError) {
         guard let folder = EtcdFolder(holding: path) else {
-            self = try RestoreSource(etcd: try BoltFile.at(path), into: &keyspace)
+            self = try RestoreSource(etcd: try BoltFile.at(path), loss, into: &keyspace)
             return
         }
         guard (try? folder.lock()) != false else {
@@ -55,19 +55,23 @@ extension RestoreSource {
         return hasPeers ? ["\(end). Later writes that never reached it are missing"] : []
     }
 
-    init(etcd file: consuming BoltFile, into keyspace: inout Keyspace) throws(ToolError) {
+    init(etcd file: consuming BoltFile, _ loss: LossGuard?, into keyspace: inout Keyspace) throws(ToolError) {
         var found = try EtcdFile.load(file)
         swap(&keyspace, &found.keyspace)
         if let saved = found.origin {
             self.init(try BackupSummary(saved, file, isVerified: found.isVerified), keyspace, remarks: found.warnings)
             return
         }
-        let warnings = [
-            "WARNING: \(file.name) is not from etcdctl snapshot save. If it was copied from an etcd that was killed or running, the last "
-                + "acknowledged writes are only in etcd's log. To include them, name etcd's data directory",
-            "\(file.name) has no checksum, so damaged values cannot be detected",
-        ]
-        self.init(etcdStore: keyspace, isVerified: found.isVerified, remarks: (found.isVerified ? [] : warnings) + found.warnings)
+        var remarks: [String] = []
+        if !found.isVerified {
+            let problem = """
+                \(file.name) is a copy of etcd's database, not a file from etcdctl snapshot save. Without etcd's log, acknowledged writes \
+                after revision \(keyspace.revision) may be missing
+                """
+            try loss?.check(problem, remedy: "use a snapshot or etcd's whole data directory", code: .damaged)
+            remarks = [problem, "\(file.name) has no checksum, so damaged values cannot be detected"]
+        }
+        self.init(etcdStore: keyspace, isVerified: found.isVerified, remarks: remarks + found.warnings)
     }
 }
 
