@@ -143,7 +143,7 @@ def test_scrypt_passwords_leave_etcd_locked_and_survive_it(etcd):
         member.ctl(*line.split())
     member.ctl_flags += ["--user=root:secret"]
     real = real_etcd(etcd, save(member))
-    assert "etcd cannot verify root's password" in member.log()
+    assert "etcd cannot verify the passwords of root" in member.log()
     assert "user name is empty" in real.try_ctl("get", "a").stderr
     assert "authentication failed" in real.try_ctl("--user=root:secret", "get", "a").stderr
     real.stop()

@@ -19,7 +19,11 @@ struct EtcdSnapshotArguments: ParsableCommand {
 
             Of a cluster's data directories, use the one whose last log entry has the highest term, then the highest index; swiftwater \
             inspect shows both. A directory that has lost entries is refused with exit status 65, unless you pass \
-            --accept-loss. That flag is also needed to replace any FILE but an earlier snapshot or backup of the same cluster.
+            --accept-loss. That flag is also needed to replace any FILE but a snapshot or a backup, which is kept as swiftwater \
+            backup keeps it.
+
+            etcd verifies only bcrypt passwords. If authentication is on and users have other passwords, the command names those users \
+            and needs --accept-loss.
             """)
 
     @OptionGroup var input: SourceArguments
@@ -41,13 +45,23 @@ extension EtcdSnapshotArguments: Tool {
         do throws(ToolError) {
             var keyspace = Keyspace()
             let source = try input.load(at: point, in: program, bufferedNear: file, into: &keyspace)
+            let lockout = try checkPasswords(keyspace.auth)
             let remarks = try write(keyspace.frozen(), of: source.cluster, to: target)
-            let warnings = source.remarks + remarks + [keyspace.auth.etcdLockoutWarning].compactMap(\.self)
+            let warnings = source.remarks + remarks + lockout
             let lines = report(source, warnings, before.output ?? .text)
             return target.isFile ? Printed(lines: lines) : Printed(errors: lines.map { $0 + "\n" }.joined())
         } catch {
             return error.printed
         }
+    }
+
+    /// Returns remarks for the user. Nobody needs a password while authentication is off.
+    private func checkPasswords(_ auth: AuthTable) throws(ToolError) -> [String] {
+        let names = auth.usersLockedOutOfEtcd.map(Quoting.word)
+        guard !names.isEmpty else { return [] }
+        let problem = "etcd verifies only bcrypt passwords, so these users cannot sign in to it: \(names.joined(separator: ", "))"
+        if auth.isOn { try input.loss.check(problem, remedy: AuthTable.etcdLockoutRemedy) }
+        return [problem]
     }
 
     /// Returns remarks for the user.
