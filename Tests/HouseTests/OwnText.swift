@@ -3,15 +3,11 @@ import Testing
 
 /// The code that may decide by words: the end of a file's path, and a part of the line. An empty part excuses the whole file.
 private let exceptions: [(file: String, part: String)] = [
-    // Releases that send no reason with an error.
-    ("Core/Base/ErrorReason.swift", ""),
     // etcd's errors, and the format of its probes.
     ("Tools/Client/EtcdErrors.swift", ""),
     ("Tools/Client/Client+Probes.swift", "ALARM NOSPACE"),
     // The name of a command.
     ("Help/CommandReference+Lab.swift", #""lab report""#),
-    // It times the elections of other processes, of which it has only the logs.
-    ("Tools/Lab/LabRecorder.swift", "said"),
 ]
 
 /// Law 16: code that searches or compares a text for people, or looks for a phrase in any string.

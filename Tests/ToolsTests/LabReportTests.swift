@@ -138,24 +138,14 @@ struct LabReportTests {
                 && !LabReporter.acknowledged(late, in: (0, 1.55)))
     }
 
-    @Test("A member's log is read for its elections alone")
-    func words() {
-        let lines =
-            [
-                (
-                    "2026-11-21T01:40:34.250Z info n1: no leader was heard within the election timeout",
-                    LabRecorder.Word.Kind.timedOut, 0
-                ),
-                ("2026-11-21T01:40:34.250Z info n1: asking whether an election could be won term=7", .asks, 7),
-                ("2026-11-21T01:40:34.250Z info n1: campaigning term=7 transfer=false", .campaigns, 7),
-                ("2026-11-21T01:40:34.250Z notice n1: became leader term=7", .leads, 7),
-                ("2026-11-21T01:40:34.250Z notice n1: stepped down: no quorum term=7", .stepsDown("no quorum"), 7),
-            ] as [(String, LabRecorder.Word.Kind, UInt64)]
-        for (line, kind, term) in lines {
-            let word = LabRecorder.word(line, "n1", .zero)
-            #expect(word == LabRecorder.Word(time: .zero, member: "n1", kind: kind, term: term), "\(line)")
+    @Test("A member's log is read by its fields, whatever its messages say", arguments: ElectionTransition.allCases)
+    func words(kind: ElectionTransition) {
+        let head = "2026-11-21T01:40:34.250Z info n1:"
+        for (fields, term) in [("", 0), ("term=7 transfer=false ", 7)] as [(String, UInt64)] {
+            let word = LabRecorder.word("\(head) any message \(fields)transition=\(kind.rawValue)", "n1", .zero)
+            #expect(word == LabRecorder.Word(time: .zero, member: "n1", kind: kind, term: term))
         }
-        for line in ["", ": ", "2026-11-21T01:40:34.250Z info n1: connected to n2", ": became leader of the pack"] {
+        for line in ["", "\(head) became leader term=7", "\(head) any message transition=later"] {
             #expect(LabRecorder.word(line, "n1", .zero) == nil)
         }
     }

@@ -6,6 +6,7 @@ import Logging
 import Node
 import Replica
 import Start
+import Wire
 
 /// Writes the events that an operator wants to read about. Those that happen for every message are for the dashboard and the simulator.
 final class EventLog {
@@ -25,21 +26,21 @@ final class EventLog {
     func note(_ event: Event) {
         switch event {
         case .electionTimedOut:
-            log.info("no leader was heard within the election timeout")
+            log.info("no leader was heard within the election timeout", metadata: fields(.timedOut))
         case .leaderHungUp(let leader):
-            log.info("\(name(of: leader)), the leader, has closed its connection")
+            log.info("\(name(of: leader)), the leader, has closed its connection", metadata: fields(.leaderHungUp))
         case .preCampaign(let term):
             noteCampaign(term)
         case .campaign(let term, let transfer):
-            log.info("campaigning", metadata: ["term": "\(term)", "transfer": "\(transfer)"])
+            log.info("campaigning", metadata: fields(.campaigns, ["term": "\(term)", "transfer": "\(transfer)"]))
         case .becameLeader(let term):
             leaderlessLog.foundLeader()
-            log.notice("became leader", metadata: ["term": "\(term)"])
+            log.notice("became leader", metadata: fields(.leads, ["term": "\(term)"]))
         case .becameFollower(let term, let leader) where leader != nil || !leaderlessLog.isRepetition:
             if leader != nil { leaderlessLog.foundLeader() }
             log.info("following \(leader.map(name(of:)) ?? "nobody yet")", metadata: ["term": "\(term)"])
         case .steppedDown(let term, let reason):
-            log.notice("stepped down: \(reason.rawValue)", metadata: ["term": "\(term)"])
+            log.notice("stepped down: \(reason.rawValue)", metadata: fields(.stepsDown, ["term": "\(term)"]))
         case .truncated(let from):
             log.info("truncated uncommitted entries", metadata: ["from": "\(from)"])
         case .transferStarted(let to):
@@ -82,6 +83,10 @@ final class EventLog {
         default:
             noteDisk(event)
         }
+    }
+
+    private func fields(_ transition: ElectionTransition, _ others: Logger.Metadata = [:]) -> Logger.Metadata {
+        others.merging([ElectionTransition.field: "\(transition.rawValue)"]) { $1 }
     }
 
     private func noteDisk(_ event: Event) {

@@ -19,13 +19,9 @@ final class LabRecorder: Sendable {
 
     /// A line of a member's log that tells of an election.
     struct Word: Equatable, Sendable {
-        enum Kind: Equatable, Sendable {
-            case timedOut, leaderHungUp, asks, campaigns, leads
-            case stepsDown(String)
-        }
         var time: Instant
         var member: String
-        var kind: Kind
+        var kind: ElectionTransition
         var term: UInt64
     }
 
@@ -108,28 +104,13 @@ final class LabRecorder: Sendable {
         }
     }
 
-    /// Reads a line of a member's log; nil when it tells of no election.
+    /// Reads the fields of a line of a member's log; nil when it tells of no election.
     static func word(_ line: String, _ member: String, _ time: Instant) -> Word? {
-        guard let head = line.firstRange(of: ": ") else { return nil }
-        let said = line[head.upperBound...].split(separator: " ").prefix { !$0.contains("=") }.joined(separator: " ")
-        let term = line.split(separator: " ").first { $0.hasPrefix("term=") }.flatMap { UInt64($0.dropFirst(5)) } ?? 0
-        let kind: Word.Kind
-        if said.hasPrefix("no leader was heard within the election timeout") {
-            kind = .timedOut
-        } else if said.hasSuffix(", the leader, has closed its connection") {
-            kind = .leaderHungUp
-        } else if said.hasPrefix("asking whether an election could be won") {
-            kind = .asks
-        } else if said == "campaigning" {
-            kind = .campaigns
-        } else if said == "became leader" {
-            kind = .leads
-        } else if said.hasPrefix("stepped down: ") {
-            kind = .stepsDown(String(said.dropFirst("stepped down: ".count)))
-        } else {
-            return nil
+        func field(_ name: String) -> String? {
+            line.split(separator: " ").last { $0.hasPrefix("\(name)=") }.map { String($0.dropFirst(name.count + 1)) }
         }
-        return Word(time: time, member: member, kind: kind, term: term)
+        guard let kind = field(ElectionTransition.field).flatMap(ElectionTransition.init) else { return nil }
+        return Word(time: time, member: member, kind: kind, term: field("term").flatMap { UInt64($0) } ?? 0)
     }
 
     // MARK: What was seen

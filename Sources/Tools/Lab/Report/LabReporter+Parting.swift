@@ -121,7 +121,7 @@ extension LabReporter {
     private func overthrow(of old: Wire.Status, after time: Instant) -> String {
         let words = recorder.words(since: time)
         func since(_ word: LabRecorder.Word) -> Double { LabRecorder.seconds(word.time, since: time) }
-        let down = words.first { if case .stepsDown = $0.kind { $0.member == old.name } else { false } }
+        let down = words.first { $0.kind == .stepsDown && $0.member == old.name }
         let up = words.first { $0.kind == .leads && $0.term > old.term.rawValue }
         guard let down, let up else {
             return down.map { "\(old.name) stepped down after \(LabWords.span(since($0)))." } ?? "\(old.name) did not step down."
