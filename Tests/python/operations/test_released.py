@@ -1,5 +1,6 @@
 """Everything that a released version has stored opens, and gives the same output."""
 
+import hashlib
 import json
 
 import pytest
@@ -8,8 +9,9 @@ from expect import eventually
 from rig import ROOT, free_address
 
 pytestmark = pytest.mark.suite(basic=True)
-RELEASES = ["57206bb", "7acef32", "6e8dfc39", "fb3777c1", "346d7d8d", "4870af22", "75c05b3f"]
+RELEASES = ["57206bb", "7acef32", "6e8dfc39", "fb3777c1", "346d7d8d", "4870af22", "75c05b3f", "074259da"]
 WITH_ARCHIVE = RELEASES[2:]
+WITH_DELTAS = RELEASES[7:]
 
 
 def unpack(rig, release):
@@ -60,3 +62,24 @@ def test_a_directory_opens_under_the_name_etcd(etcd, release, kind):
     unpack(etcd, release)
     member = etcd.member("n1", {"data-dir": etcd.directory / kind})
     assert member.start().ctl("get", "k", "--print-value-only") == "after\n"
+
+
+@pytest.mark.parametrize("release", WITH_DELTAS)
+def test_every_member_rebuilds_every_version_from_a_log_of_deltas(rig, release):
+    unpack(rig, release)
+    versions = json.loads((rig.directory / "deltas/versions.json").read_text())
+    # The members know each other by fixed ports, so they get a network of their own.
+    holder = rig.spawn("namespace", "unshare", "-Urn", "sh", "-c", "ip link set lo up && echo ready && exec sleep infinity")
+    eventually(lambda: holder.assert_running() or "ready" in holder.log(), "the namespace is ready")
+    inside = ["nsenter", "--target", holder.pid, "--user", "--net", "--preserve-credentials"]
+    addresses = {f"n{number}": f"127.0.0.1:{7790 + number}" for number in (1, 2, 3)}
+    for name, address in addresses.items():
+        rig.spawn(name, *inside, rig.binaries / "swiftwaterd", "--data-dir", rig.directory / "deltas" / name, "--listen", address)
+
+    def read(address, *options):
+        words = ["--endpoints", address, "--timeout", "60s", "get", "object", "--raw", *options]
+        return hashlib.sha256(rig.run(*inside, rig.binaries / "swiftwater", *words, text=False, status=0).stdout).hexdigest()
+
+    for address in addresses.values():
+        assert read(address) == versions[-1][1]
+        assert [[revision, read(address, "--at", revision, "--consistency", "local")] for revision, _ in versions] == versions

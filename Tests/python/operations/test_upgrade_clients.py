@@ -1,4 +1,4 @@
-"""Clients and members of this version meet those of 0.5.0. scripts/upgrade-test runs this.
+"""Clients of this version and of the previous release share a cluster of both. scripts/upgrade-test runs this.
 
 SWIFTWATER_CLIENTS chooses the new clients, as for the shared scenarios.
 """
@@ -11,39 +11,34 @@ from pathlib import Path
 
 import pytest
 import test_client_rules
-from client_drivers import Driver, scenario
+from client_drivers import Driver
 from etcd_rig import ETCD_BIN
 from expect import eventually
 from members import Cluster
-from rig import ROOT, free_address
-from test_client_rules import FOREVER, sw, wait_for_queue
-from test_client_safety import NO_VIEWS
+from rig import ROOT
+from test_client_rules import sw, wait_for_queue
 
 OLD = Path(os.environ.get("SWIFTWATER_OLD_BIN_DIR", "/nonexistent")).resolve()
-OLD_COMMIT = "75c05b3f"
+OLD_COMMIT = "074259da"
 # No lease expires during the test, so a contender that loses its place is at fault.
 TTL = 600
 pytestmark = [pytest.mark.suite(seconds=120, slow=True, stage="upgrade"),
-              pytest.mark.skipif(not OLD.exists(), reason="needs the programs of 0.5.0: run scripts/upgrade-test")]
+              pytest.mark.skipif(not OLD.exists(), reason="needs the previous release: run scripts/upgrade-test")]
 clients = test_client_rules.clients
 
 
 @pytest.fixture
-def cluster(request):
-    """Its members run 0.5.0, unless the test's `cluster` marker has options."""
-    marker = request.node.get_closest_marker("cluster")
-    cluster = Cluster(**marker.kwargs if marker else {})
-    for member in [] if marker else cluster.members:
+def cluster():
+    """n1 and n2 are upgraded, and n3 runs the previous release."""
+    cluster = Cluster(failover=True)
+    for member in cluster.members:
         member.binaries = OLD
     with cluster:
+        for member in cluster.members[:2]:
+            member.stop()
+            member.binaries = cluster.binaries
+            member.start().wait_until_ready()
         yield cluster
-
-
-def upgrade(cluster, *members):
-    for member in members:
-        member.stop()
-        member.binaries = cluster.binaries
-        member.start().wait_until_ready()
 
 
 class DriverContender:
@@ -94,7 +89,6 @@ def old_contenders(cluster):
     return [DriverContender(Driver(cluster, name, cluster.endpoints, release=release)) for name in ("python", "cli")]
 
 
-@pytest.mark.cluster(failover=True)
 def test_one_lock_has_one_holder_and_keeps_the_order_of_arrival_among_all_kinds_of_client(cluster, clients):
     db = cluster.enter_context(sw.Client(cluster.endpoints, timeout=60))
     new = [DriverContender(Driver(cluster, name, cluster.endpoints)) for name in clients]
@@ -130,48 +124,3 @@ def test_one_lock_has_one_holder_and_keeps_the_order_of_arrival_among_all_kinds_
     take_turns(freeze_the_leader_once)
     frozen[0].resume()
     take_turns(lambda: (cluster.kill(), cluster.start()))
-
-
-def start_sync(me, client):
-    view = client.start("view", prefix=f"view-{me.name}")
-    view.until(event="view")
-    return client.start("sync_view", target=view.id)
-
-
-def start_increments(me, **settings):
-    return [me.connect(**settings).start("increment", key=me.name, in_transaction=in_transaction) for in_transaction in (False, True)]
-
-
-@scenario(rule=9)
-def test_a_new_call_asks_for_an_upgrade_if_no_member_knows_it(me, cluster):
-    # A member that is down might know the call, so that is an outage.
-    outage = {"endpoints": [*cluster.endpoints, free_address()], "timeout": 4}
-    for settings, kinds in ({"timeout": FOREVER}, ["Refused", "Error"]), (outage, ["Unavailable"]):
-        client = me.connect(**settings)
-        calls = [client.start("lock", name=me.name, ttl=TTL), *([] if me.name in NO_VIEWS else [start_sync(me, client)])]
-        # The command line reports the refusal of the members that answer, also beside one that is down.
-        expected = ["Refused"] if me.name == "cli" else kinds
-        for call in start_increments(me, **settings):
-            assert "0.6.0" in call.fails(*expected)
-        for call in calls:
-            message = call.fails(*expected)
-            assert "upgrade" in message and "0.6.0" in message, message
-    me.together(lambda: None)
-    assert cluster.cli("keys") == "" and not cluster.json("lease", "list")["leases"]
-
-
-@scenario(rule=9)
-def test_a_new_call_passes_over_old_members_and_a_counter_waits_for_the_finalized_upgrade(me, cluster):
-    me.together(lambda: (upgrade(cluster, cluster[2]), cluster.cli("transfer-leadership", "n1")))
-    # Each call has a new client, which begins with an old member.
-    me.connect().hold(me.name).release()
-    if me.name not in NO_VIEWS:
-        cluster.cli("set", f"view-{me.name}", "x")
-        assert start_sync(me, me.connect()).result() == {f"view-{me.name}": "x"}
-    for call in start_increments(me, timeout=FOREVER):
-        assert ("0.6.0" if me.name == "cli" else "finalize") in call.fails("Refused")
-    me.together(lambda: upgrade(cluster, cluster[0], cluster[1]))
-    for call in start_increments(me, timeout=FOREVER):
-        assert "finalize" in call.fails("Refused")
-    me.together(lambda: eventually(lambda: cluster.try_cli("upgrade", "finalize").returncode == 0, "the upgrade is finalized"))
-    assert me.connect().call("increment", key=me.name) == 1

@@ -1,4 +1,4 @@
-"""A cluster loses its quorum during an upgrade, and recovers by what the new `status` prints. scripts/upgrade-test runs this."""
+"""A cluster loses its quorum during an upgrade, and recovers by what either version's `status` prints. scripts/upgrade-test runs this."""
 
 import os
 from pathlib import Path
@@ -26,6 +26,9 @@ def test_members_of_both_versions_recover_together(upgraded):
             cluster[name].binaries = cluster.binaries
             cluster[name].start().wait_until_ready()
         best, behind, *lost = cluster.members
+        # The command line is of the other version than the member that offers the rebuild.
+        if best.name in upgraded:
+            cluster.binaries = Path(OLD).resolve()
         write(cluster, "early", cluster.members)
         behind.stop()
         write(cluster, "late", [best, *lost])
