@@ -1,9 +1,9 @@
-// Cases with a member that misbehaves, or is older. `node faults.mjs NAME` runs one case.
+// Cases with a member that misbehaves. `node faults.mjs NAME` runs one case.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import http2 from "node:http2";
-import { Client, LockLost, txn } from "swiftwater";
+import { Client, LockLost } from "swiftwater";
 
 const member = process.env.SWIFTWATER_ENDPOINTS;
 const db = new Client();
@@ -29,12 +29,6 @@ async function proxy(intercept) {
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   return `127.0.0.1:${server.address().port}`;
-}
-
-/** The answers of 0.5.0 to locks, progress and increments. */
-function older(call) {
-  if (call === "kv/transact") return [400, { code: "INVALID_ARGUMENT", message: "unknown field", not_applied: true }];
-  if (["kv/increment", "kv/progress", "lease/lock"].includes(call)) return [404, {}];
 }
 
 const cases = {
@@ -77,20 +71,19 @@ const cases = {
     }
   },
 
-  async olderMembers() {
-    const old = [await proxy(older), await proxy(older)];
+  async missingRoutes() {
+    const refuse = (call) => (["kv/increment", "kv/progress", "lease/lock"].includes(call) ? [404, {}] : undefined);
+    const narrow = [await proxy(refuse), await proxy(refuse)];
     const calls = [
       (client) => client.increment("hits"),
-      (client) => client.transact([txn.increment("hits")]),
-      (client) => client.transact([], { when: [txn.absent("hits")], otherwise: [txn.increment("hits")] }),
       (client) => client.withLock("door", () => {}),
       async (client) => (await client.view("hits")).sync(),
     ];
     for (const call of calls) {
-      await assert.rejects(call(new Client(old, { timeout: Infinity })), { code: "UNIMPLEMENTED", message: /upgraded to 0\.6\.0/ });
-      await call(new Client([...old, member]));
+      await assert.rejects(call(new Client(narrow, { timeout: Infinity })), { code: "UNIMPLEMENTED", message: /--disable-json/ });
+      await call(new Client([...narrow, member]));
     }
-    assert.deepEqual([await db.get("hits"), await db.count("door/")], ["3", 0]);
+    assert.deepEqual([await db.get("hits"), await db.count("door/")], ["1", 0]);
   },
 
   async fullMember() {

@@ -10,8 +10,8 @@ const OVERLOAD = ["tooManyWaiting", "atLimit", "rateLimited", "tooManySignIns"];
 // For responses that are not the API's own errors, such as a proxy's.
 const CODE_OF_STATUS: Record<number, string> = { 401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED", 408: "UNAVAILABLE", 429: "OVERLOADED" };
 const NO_ROUTE =
-  "the member does not serve this call of the JSON API; servers before 0.6.0 must be upgraded to 0.6.0 or later. Otherwise, name a " +
-  "client port, or start the member without --disable-json (etcd's enable-grpc-gateway: false)";
+  "the member does not serve this call of the JSON API: name a client port, start the member without --disable-json (etcd's " +
+  "enable-grpc-gateway: false), or upgrade it to this library's version";
 
 export type ErrorBody = { code?: unknown; message?: string; not_applied?: boolean; reason?: string; session_expired?: boolean };
 

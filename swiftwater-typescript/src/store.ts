@@ -1,6 +1,5 @@
 import { type Last, optionsOf } from "./arguments.js";
 import { type AtomicOptions, atomically, type Tx } from "./atomically.js";
-import { Refused } from "./errors.js";
 import { encodeRead, type Listing, list, type RangeOptions, type ReadOptions } from "./listing.js";
 import type { Transport } from "./transport.js";
 import * as txn from "./txn.js";
@@ -9,7 +8,6 @@ import { decodeValue, encodeBytes, encodeKeys, only } from "./values.js";
 import type { CallOptions } from "./waiting.js";
 
 const READ = ["at", "consistency", "signal"] as const;
-const INCREMENT = "/v1/kv/increment";
 
 export interface Transaction extends CallOptions {
   when?: readonly txn.Condition[];
@@ -96,7 +94,7 @@ export class Store {
    */
   async increment(key: Data, by = 1, ...rest: Last<Pick<txn.Expiry, "ttl"> & CallOptions>): Promise<number> {
     const { signal, ttl } = optionsOf("increment", rest, "ttl", "signal");
-    return (await this.#transport.write<Sum>(INCREMENT, txn.increment(key, by, { ttl }).increment, { signal })).value;
+    return (await this.#transport.write<Sum>("/v1/kv/increment", txn.increment(key, by, { ttl }).increment, { signal })).value;
   }
 
   async keys(keys: Keys = "", ...rest: Last<RangeOptions>): Promise<string[]> {
@@ -131,14 +129,7 @@ export class Store {
     const options = optionsOf("transact", rest, "when", "otherwise", "signal");
     if (!Array.isArray(operations)) throw new TypeError("transact: the first argument must be an array of operations");
     const request = { operations, compare: options.when, otherwise: options.otherwise };
-    const send = () => this.#transport.write<Answers>("/v1/kv/transact", request, options);
-    const { succeeded, revision, results } = await send().catch(async (error) => {
-      // A member of 0.5.0 refuses an increment like any malformed operation.
-      const hasIncrement = [...operations, ...(options.otherwise ?? [])].some((operation) => "increment" in Object(operation));
-      if (!(hasIncrement && error instanceof Refused && error.code === "INVALID_ARGUMENT")) throw error;
-      await this.#findMemberWithCounters(options);
-      return send();
-    });
+    const { succeeded, revision, results } = await this.#transport.write<Answers>("/v1/kv/transact", request, options);
     const decode = ({ get, set, delete: deleted, delete_range, append, strlen, increment }: Result) =>
       set
         ? revision
@@ -152,13 +143,6 @@ export class Store {
    */
   async atomically<T>(body: (tx: Tx) => T | Promise<T>, ...rest: Last<AtomicOptions>): Promise<T> {
     return atomically(this.#transport, body, optionsOf("atomically", rest, "fence", "signal"));
-  }
-
-  /** Moves the connection to a member that knows the call, or throws the remedy. Such a member refuses the empty request. */
-  async #findMemberWithCounters(options: CallOptions): Promise<void> {
-    await this.#transport.call(INCREMENT, {}, this.#transport.retry(options)).catch((error) => {
-      if (!(error instanceof Refused) || error.code === "UNIMPLEMENTED") throw error;
-    });
   }
 
   #read<T>(name: string, request: object, options: ReadOptions): Promise<T> {

@@ -33,11 +33,6 @@ PROBE_SECONDS = 1
 SILENCE_SECONDS = 30
 
 
-def has_increment(request: kv_pb2.TransactRequest) -> bool:
-    operations = [*request.operations, *request.otherwise]
-    return any(each.HasField("increment") or each.HasField("transact") and has_increment(each.transact) for each in operations)
-
-
 class Connection:
     """It closes with its last reference, so calls that still make progress on it can finish after the client has moved on."""
 
@@ -56,12 +51,7 @@ class Connection:
         self._probed_at = -math.inf
 
     async def call(self, name: str, request: Any, timeout: float, metadata: Metadata) -> Any:
-        try:
-            return await self.runtime.call(self.method(name), request, timeout, metadata)
-        except grpc.RpcError as error:
-            if error.code() == grpc.StatusCode.INVALID_ARGUMENT and name == "KV/Transact" and has_increment(request):
-                await self._check_version(timeout, metadata)
-            raise
+        return await self.runtime.call(self.method(name), request, timeout, metadata)
 
     def method(self, name: str) -> Any:
         """The callable for a name such as "KV/Get". A bidirectional method is called with one request, for one response."""
@@ -83,14 +73,6 @@ class Connection:
         if not self._probe and monotonic() >= self._probed_at + PROBE_SECONDS:
             self._probed_at = monotonic()
             self._probe = self.runtime.begin(self.channel.unary_unary("/grpc.health.v1.Health/Check"), b"", SILENCE_SECONDS)
-
-    async def _check_version(self, timeout: float, metadata: Metadata) -> None:
-        """Before 0.6.0, a member refuses an increment in a transaction as invalid. Such a member does not know `Progress` either."""
-        try:
-            await self.call("KV/Progress", kv_pb2.ProgressRequest(), timeout, metadata)
-        except grpc.RpcError as error:
-            if error.code() == grpc.StatusCode.UNIMPLEMENTED:
-                raise
 
 
 class Stream:

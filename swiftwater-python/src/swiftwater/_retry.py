@@ -19,7 +19,7 @@ OVERLOAD = ("tooManyWaiting", "atLimit", "rateLimited", "tooManySignIns")
 RECORDED = ("FAILED_PRECONDITION", "NOT_FOUND", "OUT_OF_RANGE")
 # Only grpcio's message shows that a call never had a connection. An unknown wording errs towards an unknown outcome.
 NEVER_SENT = ("failed to connect to all addresses", "DNS resolution failed", "errors resolving")
-UPGRADE = "the servers must be upgraded to Swiftwater 0.6.0 or later"
+UPGRADE = "the servers must be upgraded to this library's version"
 # Parts of grpcio's messages for a handshake that no retry can mend, and their remedies.
 TLS_REMEDIES = {
     "CERTIFICATE_VERIFY_FAILED": "the member's certificate is expired, or not signed by the authority in `ca`",

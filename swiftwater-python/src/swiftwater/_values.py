@@ -31,7 +31,7 @@ class Listing(list[Entry]):
     """Entries in key order, as of one `revision`. A watch from `revision + 1` misses no later change."""
 
     revision = 0
-    # Revisions of different clusters cannot be compared. 0 if the member is too old to tell.
+    # Revisions of different clusters cannot be compared.
     cluster_id = 0
 
 

@@ -18,7 +18,7 @@ final class Attempt: Sendable {
         var isSessionExpired: Bool { hasTrailer("swiftwater-session-expired") }
         var isUnknownCall: Bool { status.code == .unimplemented }
         var reason: String {
-            if isUnknownCall { return "the member does not know this call; upgrade the servers to 0.6.0 or later (\(status.message))" }
+            if isUnknownCall { return "the member does not know this call; upgrade it to this library's version (\(status.message))" }
             return status.cause.map { "\(status.message) (\($0))" } ?? status.message
         }
         var isRateLimited: Bool { hasReason("rateLimited") }
@@ -66,21 +66,6 @@ final class Attempt: Sendable {
             return answer
         } catch {
             throw failure(error)
-        }
-    }
-
-    /// A member of 0.5.0 refuses an increment in a transaction as an invalid argument. An increment without a key changes nothing,
-    /// and shows whether the member knows the operation.
-    func write<Request: WriteRequest, Response>(_ method: RPC.Method<Request, Response>, _ request: Request) async throws -> Response {
-        do {
-            return try await unary(method, request)
-        } catch let refusal as Failure where refusal.code == .invalidArgument && request.containsIncrement {
-            do {
-                _ = try await unary(RPC.increment, .init())
-            } catch let probe as Failure {
-                if probe.isUnknownCall { throw probe }
-            }
-            throw refusal
         }
     }
 

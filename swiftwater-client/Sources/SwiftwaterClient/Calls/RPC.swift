@@ -34,28 +34,11 @@ enum RPC {
 /// A request that a session applies once.
 protocol WriteRequest: Message {
     var requestID: ProtoRequestId { get set }
-    /// Whether this is a transaction with an increment, at any depth.
-    var containsIncrement: Bool { get }
-}
-
-extension WriteRequest {
-    var containsIncrement: Bool { false }
 }
 
 extension ProtoSetRequest: WriteRequest {}
 extension ProtoDeleteRequest: WriteRequest {}
 extension ProtoAppendRequest: WriteRequest {}
 extension ProtoIncrementRequest: WriteRequest {}
-
-extension ProtoTransactRequest: WriteRequest {
-    var containsIncrement: Bool {
-        (operations + otherwise).contains {
-            switch $0.request {
-            case .increment: true
-            case .transact(let inner): inner.containsIncrement
-            default: false
-            }
-        }
-    }
-}
+extension ProtoTransactRequest: WriteRequest {}
 #endif

@@ -30,7 +30,7 @@ extension Swiftwater {
                 request.requestID = try await current.begin(until: retry.deadline)
                 defer { current.end(request.requestID) }
                 do {
-                    return try await retrying(retry) { try await $0.write(method, request) }
+                    return try await retrying(retry) { try await $0.unary(method, request) }
                 } catch is Retry.SessionExpired {
                     session.discard { $0 === current }
                 }
