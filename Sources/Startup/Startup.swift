@@ -177,8 +177,7 @@ public actor Startup {
         let writeAheadLog = WriteAheadLog(recovered, now: loop.now)
         let replica = try makeReplica(recovered, on: writeAheadLog, directory.files, restorer)
         try await reviewGuard(of: directory, at: replica.featureLevel)
-        var features = HelloFeatures(strings: try directory.record.claims())
-        features.hasFinalLayout = directory.layout == .nested
+        let features = HelloFeatures(strings: try directory.record.claims())
         let built = start.makeNode(
             replica, on: writeAheadLog, limits: NodeLimits(electionTimeout: options.electionTimeout), features: features,
             httpAddress: { httpAddress(advertised: address, $0) }, now: loop.now)

@@ -40,7 +40,7 @@ struct ArchiveHealthTests {
         }
     }
 
-    @Test("A member of an earlier release, and a leader's own progress, are no difference")
+    @Test("A member that is starting, and a leader's own progress, are no difference")
     func noFalseAlarm() {
         #expect(check(odd: "n3", nil).verdict.level == .healthy)
         #expect(check(odd: "n1") { $0.firstUpload = 7 }.verdict.level == .healthy)

@@ -191,21 +191,6 @@ struct RemedyPrintingTests {
         #expect(json.hasSuffix(#""causes":[{"members":["n1"],"text":"it is held"}],"# + remedy))
     }
 
-    @Test("The sentences of 0.5.0 are shown as they come, and once")
-    func earlierRelease() {
-        let sentence = "Remedy for cluster 0000000000000007: Use rebuild-0123456789ab."
-        for obstacle in ["", "no leader is known. \(sentence)"] {
-            let members = ["n1", "n2"].map { name in
-                serving(name) {
-                    $0.diagnosis = nil
-                    $0.remedy = sentence
-                    $0.obstacle = obstacle
-                }
-            }
-            #expect(HealthReport(members).lines(width: 200).dropFirst(3) == [obstacle.isEmpty ? sentence : "n1, n2: \(obstacle)"])
-        }
-    }
-
     @Test("A sign-in that cannot commit is a verdict, and a wrong password is none")
     func signIn() {
         let full = ClientError(.rejected(Status(.resourceExhausted, "full", reason: .diskFull)))

@@ -7,14 +7,14 @@ import Wire
 struct HelloFeatureTests {
     private static let record = "record=2,0,0,0,free,1f4-5-1f4-1-1f4"
 
-    /// As 0.3.0 sends them.
+    /// As released versions send them.
     private static let phases = [
         "founding with a majority": ["pledge=", "token=0123456789abcdef"],
         "founding automatically": ["auto=mayRestore", "token=0123456789abcdef"],
         "converting": ["etcd-00000000000000ab=0,a,2,1,9,2,3,1,2,3", "larger-quota=2048"],
         "converting a restored copy": ["etcd-00000000000000ab=0,3,1,1,3,0,3,1,2,3", "larger-quota=2048", "snapshot=feed,7,0"],
         "starting": ["quota=1024", "larger-quota=2048", "auto=leaderless", "token=0123456789abcdef", record, "waking", "starting=17"],
-        "running": ["http=h:8401", "quota=1024", "etcd-00000000000000ab=1,a,2,1,2", "origin=restore", "layout=final", record, "auto=led"],
+        "running": ["http=h:8401", "quota=1024", "etcd-00000000000000ab=1,a,2,1,2", "origin=restore", record, "auto=led"],
     ]
 
     @Test("Each phase's strings are understood, and written as they were read", arguments: phases.keys.sorted())

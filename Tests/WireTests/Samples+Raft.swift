@@ -81,10 +81,10 @@ extension Random {
             var body = AppendEntries(
                 prevLogIndex: prevLogIndex, prevLogTerm: Term(number()), entries: entries(after: prevLogIndex),
                 leaderCommit: Index(number()), round: number(),
-                silence: bool() ? nil : .milliseconds(UInt64(below(1 << 40))))
+                silence: bool() ? .zero : .milliseconds(UInt64(below(1 << 40))))
             body.asksForProbe = bool()
             body.cannotCommit = bool()
-            let silence = body.silence.map { ["silence_ms": json($0.milliseconds)] } ?? [:]
+            let silence = ["silence_ms": json(body.silence.milliseconds)]
             return (
                 "AppendEntriesRequest", .appendEntries(body),
                 merged(

@@ -12,10 +12,7 @@ public struct Assessment: Sendable {
         public var term: Term = 0
         public var hasLeader = false
         public var health: ClusterHealth?
-        /// Nil from 0.5.0 and earlier.
         public var diagnosis: Diagnosis?
-        /// The remedy of a member that sends no diagnosis.
-        public var sentence = ""
         /// It is of another cluster, and answers at an address that the observer has only learned from the list of members.
         public var isStranger = false
 
@@ -40,8 +37,7 @@ public struct Assessment: Sendable {
     /// Two clusters may serve the same clients.
     public let hasRival: Bool
 
-    /// `hasOlderRival`: a member without a diagnosis reports a rival.
-    public init(_ all: [Answer], hasOlderRival: Bool = false) {
+    public init(_ all: [Answer]) {
         let named = all.filter { !$0.isStranger }
         let answers = named + all.filter { stranger in stranger.isStranger && stranger.isUnnoticedSuccessor(of: named) }
         remedies = Self.remedies(among: answers)
@@ -51,7 +47,7 @@ public struct Assessment: Sendable {
 
         let serving = answers.filter { $0.cluster != 0 && $0.diagnosis?.cause != .held }
         let other = serving.first { $0.cluster != serving[0].cluster }
-        let isReported = hasOlderRival || named.contains { $0.health != nil && $0.rivals.contains { !$0.isHeld } }
+        let isReported = named.contains { $0.health != nil && $0.rivals.contains { !$0.isHeld } }
         hasRival = isReported || other != nil
         if let other, !isReported {
             let own = serving[0]
@@ -111,11 +107,7 @@ public struct Assessment: Sendable {
             let hasBetter = offer.codes.isEmpty && candidates.contains { $0.cluster == offer.cluster && !$0.codes.isEmpty }
             if !hasBetter || offer.has(.promote) { chosen.append(offer) }
         }
-        var remedies = chosen.map(\.remedy)
-        for answer in answers where !answer.sentence.isEmpty && !remedies.contains(where: { $0.paragraph == answer.sentence }) {
-            remedies.append(Remedy(cluster: answer.cluster, codes: [], text: answer.sentence, paragraph: answer.sentence))
-        }
-        return remedies
+        return chosen.map(\.remedy)
     }
 
     /// Members that reach each other agree on the best copy. Otherwise any of their codes might give up a better one.

@@ -15,7 +15,7 @@ public struct ClusterHealth: Equatable, Sendable {
 
     /// The names travel, so they never change.
     public enum Condition: String, Sendable {
-        /// The verdict comes from another release, or from an observer.
+        /// The verdict comes from a later release, or from an observer.
         case other
         case healthy, degraded, removed, rival
         /// It ends by itself.
@@ -79,11 +79,8 @@ public struct ClusterHealth: Equatable, Sendable {
     /// Among several members' verdicts, the one with the highest priority counts, and then the one from the newest term.
     public var priority: UInt32
 
-    /// The steps as one paragraph. The tools of 0.5.0 recognize those of the kinds `start` and `rebuild` by their words.
-    public var advice: String {
-        get { steps.paragraph }
-        set { steps = [.other(newValue)] }
-    }
+    /// The steps as one paragraph.
+    public var advice: String { steps.paragraph }
 
     public init(_ level: Level, title: String, reason: String, advice: String, priority: UInt32 = 0) {
         self.level = level

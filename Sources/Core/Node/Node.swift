@@ -197,7 +197,6 @@ public struct Node: ~Copyable {
         hello.features.httpAddress = httpAddress
         hello.features.quota = replica.limits.quota
         hello.features.largerQuota = replica.limits.largerQuota
-        if replica.featureLevel >= .guardedDirectories { hello.features.hasFinalLayout = true }
         if isAutomatic { hello.features.auto = replica.leader == nil || replica.isRemoved ? .leaderless : .led }
         advertisement.add(to: &hello)
         return hello

@@ -21,7 +21,7 @@ public struct MemberReport: Sendable {
     /// From a question to its answer, on a connection that was open already.
     public var roundTrip: Interval
     package var presence = Presence.unreachable
-    /// Why it refused to give its status. Nil from 0.5.0 and earlier.
+    /// Why it refused to give its status.
     package var refusal: Diagnosis?
     /// Set if the member's address leads to another cluster, which was not asked for its status.
     package var otherCluster: ClusterID?

@@ -86,7 +86,7 @@ extension Client {
             let isOutage = [.unavailable, .deadlineExceeded, .cancelled].contains(result.status.code)
             let awaitsLeader = result.status.reason == .unjudged && !questions.isEmpty
             if isOutage, !awaitsLeader { return UnaryResult(unsent: result.status, trailers: result.trailers) }
-            // Over TLS, etcd and earlier releases may show their ID only to users. The authority has vouched for this server, so it
+            // Over TLS, etcd may show its ID only to users. The authority has vouched for this server, so it
             // gets the token with this one question. It never gets the password.
             if questions.isEmpty, mayShowToken, result.status.wantsToken {
                 mayShowToken = false

@@ -105,9 +105,7 @@ extension Client {
         if operation.isReadOnly {
             answer = try await call(path, codec.encodeRequest(operation, consistency: consistency), isSafe: true)
         } else {
-            do { answer = try await write(path) { codec.encodeRequest(operation, requestID: $0) } } catch {
-                throw operation.neededLevel == .counters ? error.ofNewFeature("increment") : error
-            }
+            answer = try await write(path) { codec.encodeRequest(operation, requestID: $0) }
         }
         let outcome = try read(answer, isWrite: !operation.isReadOnly) { (span) throws(Wire.DecodeFailure) in
             try codec.decodeResponse(to: operation, span)

@@ -175,7 +175,7 @@ extension Client {
             do { status = try await nextMessages(of: stream, until: limit, request: { $0.encode(request) }).last } catch {
                 guard case .rejected(let refusal) = error.kind else { throw error }
                 if refusal.code == .notFound { throw LockLoss.ended }
-                throw refusal.code == .unimplemented ? error.ofNewFeature("a lock") : error
+                throw error
             }
             guard let status else { continue }
             if status.isHeld { return status }

@@ -69,16 +69,6 @@ public struct ClientError: Error, Sendable, CustomStringConvertible {
         isAnotherStore = true
     }
 
-    /// Adds the remedy to a refusal that may come from an older member, which knows neither a new call nor a new operation.
-    func ofNewFeature(_ feature: String) -> ClientError {
-        guard case .rejected(var status) = kind, status.code == .unimplemented || status.code == .invalidArgument else { return self }
-        let remedy = "\(feature) needs members of 0.6.0 or later"
-        status.message = status.code == .unimplemented ? "\(remedy): upgrade them" : "\(status.message) (\(remedy))"
-        var error = self
-        error.kind = .rejected(status)
-        return error
-    }
-
     /// Whether a write may have been applied all the same.
     public var outcomeIsUnknown: Bool {
         switch kind {

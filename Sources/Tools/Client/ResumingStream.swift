@@ -25,8 +25,6 @@ final class ResumingStream<Message: Sendable>: @unchecked Sendable {
     /// Members to be asked in this round, nil before the first one; and how many rounds were in vain.
     fileprivate var unasked: [Endpoint]?
     fileprivate var rounds = 0
-    /// Members that do not know the call.
-    fileprivate var outdated: Set<Endpoint> = []
     fileprivate var wasServed = false
     private let loop: Loop
 
@@ -154,12 +152,6 @@ extension Client {
         guard !Task.isCancelled else { return }
         if end.status.code == .resourceExhausted, [.atLimit, .tooManyWaiting, .rateLimited].contains(end.status.reason) { return }
         if end.status.code == .resourceExhausted, stream.wasServed || stream.path == MethodPath(Wire.Path.kvWatch) { return }
-        // During an upgrade, another member may know the call.
-        if end.status.code == .unimplemented, let endpoint = stream.endpoint {
-            stream.outdated.insert(endpoint)
-            let mayFindNewer = !stream.outdated.isSuperset(of: endpoints) && stream.outage?.isReported != true
-            if stream.wasServed || mayFindNewer { return }
-        }
         let verdict = Verdict(end.status, neverSent: end.neverSent, trailers: end.trailers, isSafe: true)
         if verdict == .rejected { throw ClientError(.rejected(end.status)) }
     }

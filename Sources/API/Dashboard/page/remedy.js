@@ -5,7 +5,7 @@ import { LOOK_MS } from './feed.js';
 
 const RETRY_MS = 1_000;
 
-// For a member that is the only one to answer. A member of 0.5.0 has no diagnosis, and its message ends with its remedy.
+// For a member that is the only one to answer.
 export function remediesIn({ diagnosis }) {
   const steps = diagnosis?.steps.filter(({ text }) => text) ?? [];
   return steps.length ? [{ text: steps.map(({ text }) => text).join(' '), codes: steps.flatMap(({ codes }) => codes) }] : [];
@@ -23,11 +23,11 @@ export class Assessor {
   about({ answering, refusal, level, advice }) {
     if (!answering.length) return { advice, remedies: refusal ? remediesIn(refusal) : [] };
     // Only what the rules read, so that the question changes rarely.
-    const answers = answering.map(({ state: { name, cluster_id, term, leader, health, diagnosis, remedy } }) => (
-      { name, cluster_id, term, leader, diagnosis, remedy, health: health && { ...health, reason: '' } }));
+    const answers = answering.map(({ state: { name, cluster_id, term, leader, health, diagnosis } }) => (
+      { name, cluster_id, term, leader, diagnosis, health: health && { ...health, reason: '' } }));
     if (refusal?.diagnosis) answers.push({ name: location.host, diagnosis: refusal.diagnosis });
     const isWell = level === 'healthy';
-    if (isWell && !answers.some(({ remedy, diagnosis }) => remedy || diagnosis?.steps.length)) {
+    if (isWell && !answers.some(({ diagnosis }) => diagnosis?.steps.length)) {
       this.#question = this.#assessment = null;
       return { advice, remedies: [] };
     }
@@ -40,12 +40,11 @@ export class Assessor {
   async #ask(question, answers) {
     if (this.#isAsking || performance.now() - this.#failedAt < RETRY_MS) return;
     const { feed, api } = this;
-    const name = feed.reachable.find((each) => feed.state(each).diagnosis);
+    const [name] = feed.reachable;
+    if (!name) return;
     this.#isAsking = true;
     try {
-      // Members of 0.5.0 cannot be asked, so their sentences are shown as they come.
-      this.#assessment = name ? await api.send(feed.origin(name), '/v1/cluster/assess', { answers }, { patienceMs: LOOK_MS })
-        : { remedies: [...new Set(answers.map(({ remedy }) => remedy).filter(Boolean))].map((text) => ({ text, codes: [] })) };
+      this.#assessment = await api.send(feed.origin(name), '/v1/cluster/assess', { answers }, { patienceMs: LOOK_MS });
       this.#question = question;
     } catch {
       this.#question = this.#assessment = null;

@@ -60,8 +60,8 @@ extension ClusterHealth: JSONWritable, JSONReadable {
         let fields = try Fields(ignoringUnknown: json)
         let name: String = try fields.get("level")
         let level = Level.allCases.first { $0.name == name } ?? .unknown
-        try self.init(level, title: "", reason: "", advice: fields.get("advice"), priority: fields.get("priority"))
-        if let given: [Diagnosis.Step] = try fields.find("steps") { steps = given }
+        try self.init(level, title: "", reason: "", advice: "", priority: fields.get("priority"))
+        steps = try fields.find("steps") ?? []
     }
 }
 
@@ -75,7 +75,6 @@ extension Assessment.Answer: JSONReadable {
         hasLeader = try fields.find("leader", as: String.self)?.isEmpty == false
         health = try fields.find("health")
         diagnosis = try fields.find("diagnosis")
-        if diagnosis == nil { sentence = try fields.find("remedy") ?? "" }
     }
 }
 

@@ -14,7 +14,6 @@ extension MemberReport {
         let history = status.history
         let peerAddress: String? = status.peerAddress.isEmpty ? nil : status.peerAddress
         let archive: JSONObject? = status.archive.map { $0.fields + ["up_to_date": status.isArchiveUpToDate] }
-        let remedy: String? = status.remedy.isEmpty ? nil : status.remedy
         return [
             "role": status.role.name,
             "name": status.name,
@@ -64,7 +63,7 @@ extension MemberReport {
             "archive": archive,
             "health": status.health,
             "diagnosis": status.diagnosis,
-            "remedy": remedy,
+            "remedy": status.diagnosis?.remedy,
         ]
     }
 

@@ -59,8 +59,6 @@ public struct HelloFeatures: Equatable, Sendable {
     public var restore: RestoreClaim?
     /// Its cluster began with restored data.
     public var isRestored = false
-    /// A newcomer of 0.5.0 takes the flat directory layout unless a member says this.
-    public var hasFinalLayout = false
     public var record: StartRecord?
     /// Its cluster has yet to find out whether another has replaced it.
     public var isWaking = false
@@ -79,7 +77,7 @@ public struct HelloFeatures: Equatable, Sendable {
     public var role: Role?
     /// Its cluster has users, and admits a member only on an administrator's `add-server`.
     public var needsAdministrator = false
-    /// From a later release, or malformed.
+    /// From another release, or malformed.
     public var unknown: [String] = []
 
     public init() {}

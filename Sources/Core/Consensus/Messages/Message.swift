@@ -76,9 +76,8 @@ public struct AppendEntries: Sendable, Equatable {
     /// Counts the leader's rounds of heartbeats in its term; the reply returns it, and with a quorum of replies
     /// every read that waited for this round is confirmed (6.4).
     public var round: UInt64
-    /// For how long the leader counts on its receiver to vote for nobody (6.4.1): zero while nobody reads by lease. Nil from
-    /// a leader of an older version, which counts on an election timeout and does not say so.
-    public var silence: Interval?
+    /// For how long the leader counts on its receiver to vote for nobody (6.4.1): zero while nobody reads by lease.
+    public var silence: Interval
     /// The receiver had acknowledged entries up to here and has lost them; `.start` when it has lost none.
     public var lostThrough = LogPosition.start
     /// Neither the leader's disk nor a quorum of others finishes a write.
@@ -92,7 +91,7 @@ public struct AppendEntries: Sendable, Equatable {
 
     public init(
         prevLogIndex: Index, prevLogTerm: Term, entries: [Entry], leaderCommit: Index, round: UInt64,
-        silence: Interval? = nil
+        silence: Interval = .zero
     ) {
         self.prevLogIndex = prevLogIndex
         self.prevLogTerm = prevLogTerm

@@ -80,11 +80,10 @@ extension Raft {
 
     // MARK: Those who answer
 
-    /// This member has heard the leader of its term, and keeps the silence that it asks for: a leader of an older version means
-    /// an election timeout, and does not say so.
-    mutating func promiseSilence(asked: Interval?) {
-        following.silence = min(asked ?? .zero, parameters.longestSilence)
-        let silence = asked == nil || sabotage == .ownSilence ? parameters.electionTimeout.lowerBound : following.silence
+    /// This member has heard the leader of its term, and keeps the silence that it asks for.
+    mutating func promiseSilence(asked: Interval) {
+        following.silence = min(asked, parameters.longestSilence)
+        let silence = sabotage == .ownSilence ? parameters.electionTimeout.lowerBound : following.silence
         promisedUntil = max(promisedUntil, now + silence)
     }
 

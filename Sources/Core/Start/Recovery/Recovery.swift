@@ -62,11 +62,11 @@ struct Recovery {
         return dataMs > evidence.wallMs + Self.clockToleranceMs ? [.correctClock(of: own.name, dataMs: dataMs)] : []
     }
 
-    /// A fellow that knows more of the archive than this member. One of 0.5.0 claims to read it even if it cannot.
+    /// A fellow that knows more of the archive than this member.
     private var archiveReader: PeerAnswer? {
         let readers = evidence.fellows.filter { $0.hello.features.sources == .archive }
         guard settings.archive != nil else { return readers.first ?? evidence.fellows.first(where: \.hasArchive) }
-        return evidence.archiveDoubt == nil ? nil : readers.first(where: \.hasArchive)
+        return evidence.archiveDoubt == nil ? nil : readers.first
     }
 
     /// It has asked every member and the archive since the cluster last had a leader.

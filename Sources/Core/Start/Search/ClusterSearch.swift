@@ -123,7 +123,7 @@ struct ClusterSearch: Sendable {
     }
 }
 
-/// One way to found or find a cluster. Version 0.5.0 uses each of them, so members of both must come to the same result.
+/// One way to found or find a cluster. The previous release uses each of them, so members of both must come to the same result.
 protocol FoundingRule: Sendable {
     func introduce(_ hello: inout Hello, in search: ClusterSearch)
     mutating func decide(in search: ClusterSearch) -> ClusterSearch.Step

@@ -50,7 +50,6 @@ extension Wire {
         /// Connected members that this one cannot work with.
         public var objections: [Objection] = []
         public var obstacle = ""
-        public var remedy = ""
         public var rivals = ""
         public var slowMembers: [SlowMember] = []
         /// Only from a leader.
@@ -59,7 +58,7 @@ extension Wire {
         public var lossyLinks: [LossyLink] = []
         /// Only from a leader.
         public var learnerLags: [LearnerLag] = []
-        /// The cluster's, and the highest that this member supports; 0 from versions that do not report them.
+        /// The cluster's, and the highest that this member supports.
         public var featureLevel: UInt64 = 0
         public var supportedFeatureLevel: UInt64 = 0
         /// Without the history.
@@ -68,9 +67,8 @@ extension Wire {
         public var quotaBytes: UInt64 = 0
         /// Nil without `--archive`.
         public var archive: ArchiveStatus?
-        /// Nil from versions that give no verdict.
         public var health: ClusterHealth?
-        /// `obstacle`, `remedy` and `rivals` as fields. Nil from 0.5.0 and earlier.
+        /// `obstacle` and `rivals` as fields, with the remedy.
         public var diagnosis: Diagnosis?
 
         public var isStoreFull: Bool { quotaBytes > 0 && storeBytes >= quotaBytes }

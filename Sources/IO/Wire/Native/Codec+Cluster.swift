@@ -41,7 +41,6 @@ extension Wire.Codec {
         (message.pointee.feature_level, message.pointee.supported_feature_level) = (status.featureLevel, status.supportedFeatureLevel)
         (message.pointee.store_bytes, message.pointee.quota_bytes) = (status.storeBytes, status.quotaBytes)
         (message.pointee.obstacle, message.pointee.rivals) = (arena.copy(status.obstacle), arena.copy(status.rivals))
-        message.pointee.remedy = arena.copy(status.remedy)
         (message.pointee.n_slow_members, message.pointee.slow_members) = build(status.slowMembers.map(build(slow:)))
         (message.pointee.n_wrong_clocks, message.pointee.wrong_clocks) = build(status.wrongClocks.map(build(clock:)))
         (message.pointee.n_lossy_links, message.pointee.lossy_links) = build(status.lossyLinks.map(build(lossy:)))
@@ -117,7 +116,6 @@ extension Wire.Codec {
                         isRestored: loss.restored != 0))
             }
             status.obstacle = try message.obstacle.text("obstacle", most: .max)
-            status.remedy = try message.remedy.text("remedy", most: .max)
             status.rivals = try message.rivals.text("rivals", most: .max)
             for number in 0..<message.n_slow_members {
                 if let slow = try message.slow_members[number]?.pointee.known { status.slowMembers.append(slow) }

@@ -53,10 +53,9 @@ extension Swiftwater__V1__Health {
         get throws(Wire.DecodeFailure) {
             var health = ClusterHealth(
                 ClusterHealth.Level(rawValue: level.rawValue) ?? .unknown, title: try title.text("health.title"),
-                reason: try reason.text("health.reason", most: .max), advice: try advice.text("health.advice", most: .max),
-                priority: priority)
+                reason: try reason.text("health.reason", most: .max), advice: "", priority: priority)
             health.condition = ClusterHealth.Condition(rawValue: try condition.text("health.condition")) ?? .other
-            if n_steps > 0 { health.steps = [] }
+            health.steps = []
             for number in 0..<n_steps { health.steps.append(try steps[number]!.pointee.decoded) }
             return health
         }

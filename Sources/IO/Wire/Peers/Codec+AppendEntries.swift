@@ -41,10 +41,8 @@ extension Wire.Codec {
             (list.pointee.n_silences_ms, list.pointee.silences_ms) = build(leases.map(\.silence.milliseconds))
             request.pointee.silent_leases = list
         }
-        if let silence = body.silence {
-            request.pointee.asked_case = SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED_SILENCE_MS
-            request.pointee.silence_ms = silence.milliseconds
-        }
+        request.pointee.asked_case = SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED_SILENCE_MS
+        request.pointee.silence_ms = body.silence.milliseconds
         return request
     }
 
@@ -58,10 +56,7 @@ extension Wire.Codec {
         ) { request throws(Wire.DecodeFailure) in
             var body = AppendEntries(
                 prevLogIndex: Index(request.prev_log_index), prevLogTerm: Term(request.prev_log_term), entries: [],
-                leaderCommit: Index(request.leader_commit), round: request.round)
-            if request.asked_case == SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED_SILENCE_MS {
-                body.silence = .milliseconds(request.silence_ms)
-            }
+                leaderCommit: Index(request.leader_commit), round: request.round, silence: .milliseconds(request.silence_ms))
             body.lostThrough = LogPosition(index: Index(request.lost_through), term: Term(request.lost_term))
             body.isStalled = request.stalled != 0
             body.asksForProbe = request.asks_for_probe != 0

@@ -14,7 +14,7 @@ extension HelloFeatures {
             "http": httpAddress, "quota": quota.map(String.init), "larger-quota": largerQuota.map(String.init),
             "etcd-\(conversion?.cluster ?? 0)": conversion.map { Self.list($0.state.numbers) },
             "snapshot": restore.map { Self.list([$0.digest, $0.revision, $0.cluster.rawValue]) },
-            "origin": isRestored ? "restore" : nil, "layout": hasFinalLayout ? "final" : nil, "record": record?.text,
+            "origin": isRestored ? "restore" : nil, "record": record?.text,
             "auto": auto?.rawValue, "pledge": pledge, "token": owner, "starting": startingProcess.map(String.init),
             "copy": copy.map { Self.list($0.numbers) }, "takes": takesBusyAnswer ? "busy" : nil, "busy": busy?.rawValue,
             "sources": sources?.rawValue, "role": role?.text, "admission": needsAdministrator ? "administrator" : nil,
@@ -51,7 +51,6 @@ extension HelloFeatures {
         case "admission" where value == "administrator": needsAdministrator = true
         case "takes" where value == "busy": takesBusyAnswer = true
         case "origin" where value == "restore": isRestored = true
-        case "layout" where value == "final": hasFinalLayout = true
         default:
             guard name.hasPrefix("etcd-"), let cluster = UInt64(name.dropFirst("etcd-".count), radix: 16) else { return false }
             return set(\.conversion, ConversionClaim.State(Self.numbers(in: value)).map { ConversionClaim($0, in: ClusterID(cluster)) })

@@ -128,7 +128,6 @@ public final class Cluster {
         let diagnosis = diagnosis
         status.diagnosis = diagnosis
         status.obstacle = diagnosis.obstacle ?? ""
-        status.remedy = diagnosis.remedy ?? ""
         if diagnosis.rivals.contains(where: { !$0.isHeld }) { status.rivals = engine.starter.start.rivals ?? "" }
         status.slowMembers = engine.node.replica.slowMembers.map { Wire.SlowMember(name: engine.name(of: $0), slowness: $1) }
         status.wrongClocks = clockOffsets.filter { $0.offsetMs.magnitude > Replica.clockToleranceMs }

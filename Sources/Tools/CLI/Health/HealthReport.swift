@@ -21,8 +21,7 @@ struct HealthReport {
     init(_ reports: [MemberReport], signInFailure: ClientError? = nil) {
         self.reports = reports
         let statuses = reports.compactMap(\.status)
-        let hasOlderRival = statuses.contains { $0.diagnosis == nil && !$0.rivals.isEmpty }
-        let assessment = Assessment(reports.compactMap(Self.answer), hasOlderRival: hasOlderRival)
+        let assessment = Assessment(reports.compactMap(Self.answer))
         hasRival = assessment.hasRival
         remedies = assessment.remedies
         quotedRivals = statuses.first { $0.name == assessment.judge }?.rivals
@@ -39,8 +38,6 @@ struct HealthReport {
         answer.hasLeader = status.hasLeader
         answer.health = status.health
         answer.diagnosis = status.diagnosis
-        // An obstacle ends with the remedy, and is shown as the cause.
-        if status.diagnosis == nil, status.obstacle.isEmpty { answer.sentence = status.remedy }
         answer.isStranger = !report.hasAnswered
         return answer
     }
@@ -148,7 +145,7 @@ extension MemberReport {
     var label: String { name.isEmpty ? "\(endpoint)" : name }
     var diagnosis: Diagnosis? { status?.diagnosis ?? refusal }
 
-    /// Why it gave no status, or why its start does not let it serve. Empty otherwise. It lacks the remedy, unless the member is of 0.5.0.
+    /// Why it gave no status, or why its start does not let it serve. Empty otherwise. It lacks the remedy.
     var cause: String {
         if let diagnosis, diagnosis.cause != .none, diagnosis.remedy != nil { return diagnosis.explanation }
         return switch answer {

@@ -546,7 +546,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ["address", "applied_index", "archive", "certificate_seconds_left", "cluster_id", "commit_index", "compacted_revision", "diagnosis", "feature_level", "first_log_index", "health", "history", "last_log_index", "leader", "leader_address", "learner_lags", "lossy_links", "lost_entries", "member_id", "members", "name", "objections", "obstacle", "peer_address", "quota_bytes", "remedy", "removed", "reservations", "revision", "rivals", "role", "slow_members", "store_bytes", "supported_feature_level", "term", "uptime_ms", "version", "wrong_clocks"]
+    __slots__ = ["address", "applied_index", "archive", "certificate_seconds_left", "cluster_id", "commit_index", "compacted_revision", "diagnosis", "feature_level", "first_log_index", "health", "history", "last_log_index", "leader", "leader_address", "learner_lags", "lossy_links", "lost_entries", "member_id", "members", "name", "objections", "obstacle", "peer_address", "quota_bytes", "removed", "reservations", "revision", "rivals", "role", "slow_members", "store_bytes", "supported_feature_level", "term", "uptime_ms", "version", "wrong_clocks"]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
     ARCHIVE_FIELD_NUMBER: _ClassVar[int]
@@ -572,7 +572,6 @@ class StatusResponse(_message.Message):
     OBSTACLE_FIELD_NUMBER: _ClassVar[int]
     PEER_ADDRESS_FIELD_NUMBER: _ClassVar[int]
     QUOTA_BYTES_FIELD_NUMBER: _ClassVar[int]
-    REMEDY_FIELD_NUMBER: _ClassVar[int]
     REMOVED_FIELD_NUMBER: _ClassVar[int]
     RESERVATIONS_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
@@ -610,7 +609,6 @@ class StatusResponse(_message.Message):
     obstacle: str
     peer_address: str
     quota_bytes: int
-    remedy: str
     removed: bool
     reservations: _containers.RepeatedCompositeFieldContainer[Reservation]
     revision: int
@@ -623,7 +621,7 @@ class StatusResponse(_message.Message):
     uptime_ms: int
     version: str
     wrong_clocks: _containers.RepeatedCompositeFieldContainer[ClockOffset]
-    def __init__(self, role: _Optional[_Union[Role, str]] = ..., term: _Optional[int] = ..., leader: _Optional[str] = ..., last_log_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., name: _Optional[str] = ..., member_id: _Optional[int] = ..., cluster_id: _Optional[int] = ..., address: _Optional[str] = ..., first_log_index: _Optional[int] = ..., revision: _Optional[int] = ..., leader_address: _Optional[str] = ..., removed: bool = ..., lost_entries: _Optional[_Iterable[_Union[LostEntries, _Mapping]]] = ..., compacted_revision: _Optional[int] = ..., history: _Optional[_Union[History, _Mapping]] = ..., certificate_seconds_left: _Optional[int] = ..., objections: _Optional[_Iterable[_Union[Objection, _Mapping]]] = ..., feature_level: _Optional[int] = ..., supported_feature_level: _Optional[int] = ..., store_bytes: _Optional[int] = ..., quota_bytes: _Optional[int] = ..., reservations: _Optional[_Iterable[_Union[Reservation, _Mapping]]] = ..., peer_address: _Optional[str] = ..., archive: _Optional[_Union[ArchiveStatus, _Mapping]] = ..., obstacle: _Optional[str] = ..., rivals: _Optional[str] = ..., slow_members: _Optional[_Iterable[_Union[SlowMember, _Mapping]]] = ..., health: _Optional[_Union[Health, _Mapping]] = ..., wrong_clocks: _Optional[_Iterable[_Union[ClockOffset, _Mapping]]] = ..., lossy_links: _Optional[_Iterable[_Union[LossyLink, _Mapping]]] = ..., learner_lags: _Optional[_Iterable[_Union[LearnerLag, _Mapping]]] = ..., remedy: _Optional[str] = ..., diagnosis: _Optional[_Union[Diagnosis, _Mapping]] = ...) -> None: ...
+    def __init__(self, role: _Optional[_Union[Role, str]] = ..., term: _Optional[int] = ..., leader: _Optional[str] = ..., last_log_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., name: _Optional[str] = ..., member_id: _Optional[int] = ..., cluster_id: _Optional[int] = ..., address: _Optional[str] = ..., first_log_index: _Optional[int] = ..., revision: _Optional[int] = ..., leader_address: _Optional[str] = ..., removed: bool = ..., lost_entries: _Optional[_Iterable[_Union[LostEntries, _Mapping]]] = ..., compacted_revision: _Optional[int] = ..., history: _Optional[_Union[History, _Mapping]] = ..., certificate_seconds_left: _Optional[int] = ..., objections: _Optional[_Iterable[_Union[Objection, _Mapping]]] = ..., feature_level: _Optional[int] = ..., supported_feature_level: _Optional[int] = ..., store_bytes: _Optional[int] = ..., quota_bytes: _Optional[int] = ..., reservations: _Optional[_Iterable[_Union[Reservation, _Mapping]]] = ..., peer_address: _Optional[str] = ..., archive: _Optional[_Union[ArchiveStatus, _Mapping]] = ..., obstacle: _Optional[str] = ..., rivals: _Optional[str] = ..., slow_members: _Optional[_Iterable[_Union[SlowMember, _Mapping]]] = ..., health: _Optional[_Union[Health, _Mapping]] = ..., wrong_clocks: _Optional[_Iterable[_Union[ClockOffset, _Mapping]]] = ..., lossy_links: _Optional[_Iterable[_Union[LossyLink, _Mapping]]] = ..., learner_lags: _Optional[_Iterable[_Union[LearnerLag, _Mapping]]] = ..., diagnosis: _Optional[_Union[Diagnosis, _Mapping]] = ...) -> None: ...
 
 class Step(_message.Message):
     __slots__ = ["codes", "kind", "members", "replaced_cluster_id", "text"]

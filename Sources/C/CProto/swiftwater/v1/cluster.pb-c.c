@@ -2751,7 +2751,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[38] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[37] =
 {
   {
     "role",
@@ -3186,18 +3186,6 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "remedy",
-    38,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
-    offsetof(Swiftwater__V1__StatusResponse, remedy),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
     "diagnosis",
     39,
     PROTOBUF_C_LABEL_NONE,
@@ -3218,7 +3206,7 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   11,   /* field[11] = cluster_id */
   4,   /* field[4] = commit_index */
   18,   /* field[18] = compacted_revision */
-  37,   /* field[37] = diagnosis */
+  36,   /* field[36] = diagnosis */
   22,   /* field[22] = feature_level */
   13,   /* field[13] = first_log_index */
   32,   /* field[32] = health */
@@ -3236,7 +3224,6 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   29,   /* field[29] = obstacle */
   27,   /* field[27] = peer_address */
   25,   /* field[25] = quota_bytes */
-  36,   /* field[36] = remedy */
   16,   /* field[16] = removed */
   26,   /* field[26] = reservations */
   14,   /* field[14] = revision */
@@ -3250,11 +3237,12 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   7,   /* field[7] = version */
   33,   /* field[33] = wrong_clocks */
 };
-static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 38 }
+  { 39, 36 },
+  { 0, 37 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -3264,10 +3252,10 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  38,
+  37,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
-  2,  swiftwater__v1__status_response__number_ranges,
+  3,  swiftwater__v1__status_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__status_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -444,7 +444,7 @@ struct  Swiftwater__V1__StatusResponse
   size_t n_objections;
   Swiftwater__V1__Objection **objections;
   /*
-   * The cluster's feature level, and the highest that this member supports. Both are 0 from versions that do not report them.
+   * The cluster's feature level, and the highest that this member supports.
    */
   uint64_t feature_level;
   uint64_t supported_feature_level;
@@ -496,18 +496,13 @@ struct  Swiftwater__V1__StatusResponse
   size_t n_learner_lags;
   Swiftwater__V1__LearnerLag **learner_lags;
   /*
-   * What an operator should do about `obstacle` or `rivals`, or about members that have yet to follow a rebuild. It begins with
-   * "Remedy for cluster ID: ", and names any value for --recovery-choice. `obstacle` ends with the same words.
-   */
-  ProtobufCBinaryData remedy;
-  /*
-   * `obstacle`, `rivals` and `remedy` as fields. Absent from 0.5.0 and earlier.
+   * `obstacle` and `rivals` as fields, and what an operator should do about them, or about members that have yet to follow a rebuild.
    */
   Swiftwater__V1__Diagnosis *diagnosis;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL}, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, NULL }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL}, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL, NULL }
 
 
 /*
@@ -661,11 +656,11 @@ struct  Swiftwater__V1__Health
    */
   uint32_t priority;
   /*
-   * `title` for programs, such as "no_majority". Later versions may add conditions. Empty from 0.5.0 and earlier.
+   * `title` for programs, such as "no_majority". Later versions may add conditions.
    */
   ProtobufCBinaryData condition;
   /*
-   * `advice` as fields. Empty from 0.5.0 and earlier.
+   * `advice` as fields.
    */
   size_t n_steps;
   Swiftwater__V1__Step **steps;

@@ -158,7 +158,7 @@ struct  Swiftwater__V1__HelloRequest
    */
   Swiftwater__V1__Configuration *configuration;
   /*
-   * The software's version. Members refuse peers that are older than 0.5.0.
+   * The software's version. Members refuse peers that are older than 0.6.0.
    */
   ProtobufCBinaryData version;
   /*
@@ -186,7 +186,7 @@ struct  Swiftwater__V1__HelloRequest
   size_t n_client_urls;
   ProtobufCBinaryData *client_urls;
   /*
-   * Absent while the sender starts, and before 0.6.0.
+   * Absent while the sender starts.
    */
   Swiftwater__V1__ArchiveSettings *archive;
 };
