@@ -1,3 +1,5 @@
+import Base
+import HTTP
 import Testing
 
 @testable import Gateway
@@ -36,6 +38,30 @@ struct BrowserGuardTests {
         ] {
             #expect(try !trusts(origin, "127.0.0.1:8403"), "\(origin)")
         }
+    }
+
+    private func refusal(of path: String, from origin: String, isSecure: Bool = false, names: [String] = []) -> String? {
+        let asked = Asked(HTTPHead(method: "POST", target: path, fields: [("host", "127.0.0.1:7401")]))
+        let reply = BrowserGuard(known: KnownAddresses(names))
+            .refusal(of: asked, from: Origin(origin), isSecure: isSecure, checksHost: true) { nil }
+        return reply?.body.utf8String
+    }
+
+    @Test(
+        "The name that a refusal advises admits the proxy's page",
+        arguments: ["http://localhost:8080", "http://kv.example", "https://kv.example", "https://[2001:db8::1]:8443"])
+    func proxies(origin: String) throws {
+        let words = try #require(refusal(of: "/v1/kv/get", from: origin)).split(separator: " ")
+        let name = words[try #require(words.firstIndex(of: "--http-names")) + 1]
+        #expect(refusal(of: "/v1/kv/get", from: origin, names: [String(name)]) == nil)
+    }
+
+    @Test("A refusal names no setting that would not help")
+    func remedies() {
+        #expect(refusal(of: "/v3/kv/range", from: "http://kv.example")?.contains("--cors") == true)
+        #expect(refusal(of: "/v1/kv/get", from: "http://kv.example")?.contains("--cors") == false)
+        #expect(refusal(of: "/v1/kv/get", from: "null")?.contains("--") == false)
+        #expect(refusal(of: "/v1/kv/get", from: "http://kv.example", isSecure: true)?.contains("--") == false)
     }
 
     @Test("Pages at ports 80 and 443 of a name may speak only when the name was given with that port")

@@ -39,7 +39,15 @@ final class BrowserGuard {
             return Self.isFetchedByAnotherPage(asked) ? .foreignPage : nil
         }
         // Anybody on the way can write a page that comes without TLS.
-        return known.trusts(origin, at: host) && (!isSecure || origin.text.hasPrefix("https://")) ? nil : .foreignPage
+        let isSafe = !isSecure || origin.text.hasPrefix("https://")
+        if isSafe, known.trusts(origin, at: host) { return nil }
+        if asked.path == "/metrics" || EtcdRoute.prefixes.contains(where: asked.path.hasPrefix) {
+            return .foreignPage(remedy: "--cors can allow a site to use etcd's routes")
+        }
+        guard isSafe else { return .foreignPage(remedy: "open the page with https://") }
+        guard let address = origin.address else { return .foreignPage }
+        let setting = "--http-names \(address) (under the name etcd: SWIFTWATER_HTTP_NAMES)"
+        return .foreignPage(remedy: "if \(origin.text) is your proxy for this member, start the member with \(setting)")
     }
 
     /// Images, scripts and frames name no origin, but browsers say where they are wanted (Fetch Metadata, W3C). A link to the
@@ -89,6 +97,9 @@ struct Origin: Sendable {
         authority = scheme.flatMap { Authority(String(text.dropFirst($0.count))) }
     }
 
+    /// With its port, as `--http-names` needs it.
+    var address: HostPort? { authority.map { HostPort(host: $0.host, port: $0.port ?? (text.hasPrefix("https://") ? 443 : 80)) } }
+
     /// The response fields that let this page read the response (CORS).
     var permission: HTTPFields {
         [
@@ -137,6 +148,7 @@ struct KnownAddresses: Sendable {
 }
 
 extension Reply {
-    fileprivate static let foreignPage = Reply.text(
-        403, "cross-origin requests are not allowed; --cors can allow a site to use etcd's routes\n")
+    fileprivate static let foreignPage = Reply.text(403, "cross-origin requests are not allowed\n")
+
+    fileprivate static func foreignPage(remedy: String) -> Reply { .text(403, "cross-origin requests are not allowed; \(remedy)\n") }
 }
