@@ -115,10 +115,13 @@ final class GRPCFrontend {
         let now = store.loop.now
         if store.cluster.isReady { lastReady = now }
         let serves = !store.isStopping && lastReady.map { now - $0 < Self.electionPatience } ?? false
+        // etcd's liveness probes ask about the whole server, and a restart does not help a member that lacks a quorum.
+        let isLive = store.options.recovery.convertsEtcdData && !store.isStopping && lastReady != nil
+        health.set("", serves || isLive ? .serving : .notServing)
         guard serves != isServing else { return }
         isServing = serves
         if !serves, store.cluster.hasHungDisk { log.warning("\(Node.hungDisk): check the device") }
-        for service in ["", "swiftwater.v1.KV", "swiftwater.v1.Lease", "swiftwater.v1.Cluster"] {
+        for service in ["swiftwater.v1.KV", "swiftwater.v1.Lease", "swiftwater.v1.Cluster"] {
             health.set(service, serves ? .serving : .notServing)
         }
     }

@@ -64,6 +64,17 @@ def test_rescue_needs_no_quorum_while_writes_wait(etcd):
         assert put.result().header.revision
 
 
+def test_the_whole_server_stays_serving_without_a_quorum(etcd):
+    first, second = etcd.cluster(2, failover=True)
+    with grpc.insecure_channel(first.endpoint) as channel:
+        def is_serving(service):
+            return channel.unary_unary("/grpc.health.v1.Health/Check")(bytes([10, len(service)]) + service, timeout=PATIENCE) == b"\x08\x01"
+        eventually(lambda: is_serving(b"swiftwater.v1.KV"), "the member is ready")
+        second.kill()
+        eventually(lambda: not is_serving(b"swiftwater.v1.KV"), "the store reports the lost quorum")
+        assert is_serving(b"")
+
+
 def test_health_and_status_wait_for_the_first_election_and_then_tell_the_truth(etcd):
     def check(channel):
         health, status = channel.unary_unary("/grpc.health.v1.Health/Check"), rpc_grpc.MaintenanceStub(channel).Status
