@@ -13,9 +13,9 @@ struct ArchiveHealthTests {
         var check = HealthCheck(of: name, among: members, leader: "n1", term: 1)
         var settings = ArchiveSettings()
         settings.url = "file:///a"
-        for member in members where member.name != odd { check.archiveSettings[member.name] = settings }
+        for member in members where member.name != odd { check.policies[member.name] = MemberPolicy(archive: settings) }
         change?(&settings)
-        if change != nil { check.archiveSettings[odd] = settings }
+        if change != nil { check.policies[odd] = MemberPolicy(archive: settings) }
         return check
     }
 

@@ -19,17 +19,21 @@ extension Random {
         archive.intervalMs = number()
         archive.restores = bool()
         archive.firstUpload = Index(number())
+        archive.longestRetentionMs = number()
         hello.archive = archive
+        let access = AccessSettings(rawValue: number())
+        hello.access = access
         let archiveFields: [String: Any] = [
             "url": archive.url, "key_id": archive.keyID, "retention_ms": json(archive.retentionMs),
             "interval_ms": json(archive.intervalMs), "restores": archive.restores, "first_upload": json(archive.firstUpload.rawValue),
+            "longest_retention_ms": json(archive.longestRetentionMs),
         ]
         let fields: [String: Any] = [
             "cluster": json(hello.cluster.rawValue), "group": json(hello.group), "from": json(hello.from.rawValue),
             "to": json(hello.to.rawValue), "protocol_versions": hello.protocolVersions, "features": hello.features.strings,
             "name": hello.name, "address": hello.address,
             "version": hello.version, "founders": hello.founders, "feature_level": json(hello.featureLevel.rawValue),
-            "removed": hello.isReceiverRemoved, "archive": archiveFields,
+            "removed": hello.isReceiverRemoved, "archive": archiveFields, "access": ["flags": json(access.rawValue)],
         ]
         return Sample(
             pick(["HelloRequest", "HelloResponse"]), codec.encode(hello), merged(fields, json(hello.configuration))

@@ -31,6 +31,8 @@ public struct ClusterHealth: Equatable, Sendable {
         case mirrorStopped = "mirror_stopped"
         case slowMember = "slow_member"
         case heldMembers = "held_members"
+        case accessDiffers = "access_differs"
+        case unprotected
 
         var title: String {
             switch self {
@@ -51,6 +53,8 @@ public struct ClusterHealth: Equatable, Sendable {
             case .mirrorStopped: "Mirror stopped"
             case .slowMember: "Slow member"
             case .heldMembers: "Held members"
+            case .accessDiffers: "Access settings differ"
+            case .unprotected: "Unprotected"
             }
         }
     }
@@ -62,6 +66,7 @@ public struct ClusterHealth: Equatable, Sendable {
         case leaderlessWithOwnProblem = 25
         case follower = 30
         case healthyLeader = 40
+        case accessProblem = 45
         case ownProblem = 50
         case leader = 60
         case rival = 70

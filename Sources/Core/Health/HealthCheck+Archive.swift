@@ -1,5 +1,3 @@
-import Consensus
-
 // Whether the archive works, and would go on working under any other leader.
 extension HealthCheck {
     private static let archivePatienceMs: UInt64 = 60_000
@@ -22,30 +20,5 @@ extension HealthCheck {
             return (.archiveBehind, fact, "A restore would lack the latest writes. Check the archive's storage.")
         }
         return isFailing ? (.archiveFailing, fact, "Check the archive's storage.") : nil
-    }
-
-    /// A learner never leads, so its settings do not count.
-    private var archiveDifference: String? {
-        guard archiveSettings.contains(where: { !$0.value.url.isEmpty }) else { return nil }
-        let known = voters.sorted().compactMap { voter in archiveSettings[voter].map { (name: voter, settings: $0) } }
-        let archiving = known.filter { !$0.settings.url.isEmpty }
-        guard !archiving.isEmpty else { return nil }
-        let lacking = known.filter(\.settings.url.isEmpty).map(\.name)
-        let isStopped = isLeader && lacking.contains(name)
-        var facts = lacking.isEmpty ? [] : ["--archive is missing on \(lacking.listed)\(isStopped ? ", so nothing is archived" : "")"]
-        let flags: [(flag: String, value: (ArchiveSettings) -> String)] = [
-            ("--archive", { $0.url }),
-            ("--archive-key-file", { $0.keyID.isEmpty ? "missing" : "key \($0.keyID)" }),
-            ("--archive-retention", { "\($0.retentionMs / 1_000) s" }),
-            ("--archive-interval", { "\($0.intervalMs) ms" }),
-            ("--archive-restore", { $0.restores ? "set" : "missing" }),
-        ]
-        for (flag, value) in flags {
-            let values = archiving.map { value($0.settings) }.reduce([String]()) { $0.contains($1) ? $0 : $0 + [$1] }
-            guard values.count > 1 else { continue }
-            let groups = values.map { one in "\(one) on \(archiving.filter { value($0.settings) == one }.map(\.name).listed)" }
-            facts.append("\(flag) is " + groups.joined(separator: ", but "))
-        }
-        return facts.isEmpty ? nil : facts.joined(separator: "; ")
     }
 }

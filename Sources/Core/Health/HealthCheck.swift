@@ -7,7 +7,7 @@ public struct HealthCheck: Sendable {
     private typealias Step = Diagnosis.Step
 
     let name: String
-    private let members: [Configuration.Member]
+    let members: [Configuration.Member]
     private let leader: String?
     private let term: Term
 
@@ -36,7 +36,7 @@ public struct HealthCheck: Sendable {
     public var heldMembers: [String] = []
     public var archive: (problem: String, lagMs: UInt64, intervalMs: UInt64)?
     /// By name, of the members whose settings are known.
-    public var archiveSettings: [String: ArchiveSettings] = [:]
+    public var policies: [String: MemberPolicy] = [:]
     /// Findings that belong in the reason of any verdict.
     public var warnings: [String] = []
 
@@ -48,8 +48,19 @@ public struct HealthCheck: Sendable {
     }
 
     public var verdict: ClusterHealth {
-        var verdict = condition
+        var verdict = withAccessProblems(condition)
         verdict.reason = ([verdict.reason] + warnings).joined(separator: "; ")
+        return verdict
+    }
+
+    /// They may last for long, so they hide no other problem, on this member or another.
+    private func withAccessProblems(_ verdict: ClusterHealth) -> ClusterHealth {
+        let problems = accessProblems
+        guard verdict.level != .down, let first = problems.first else { return verdict }
+        var verdict = verdict
+        if verdict.level == .healthy { verdict = ClusterHealth(.degraded, first.condition, lead, [service], .accessProblem) }
+        verdict.reason = ([verdict.reason] + problems.map(\.fact)).joined(separator: "; ")
+        verdict.steps += problems.map { .other($0.advice) }
         return verdict
     }
 

@@ -40,10 +40,15 @@ extension Node {
     }
 
     /// The certificate of a deleted user looks like a new member's, so only the names that the operator has chosen are admitted.
-    private func needsAdministrator(toAdmit name: String) -> Bool {
+    public func needsAdministrator(toAdmit name: String) -> Bool {
         let isExpected = replica.configuration[name: name] != nil || relocation.listed.contains { $0.name == name }
-        return sharesPortWithClients && !isExpected && (replica.isAuthOn || replica.mayTurnAuthOn)
+        return doClientsPassAsPeers && !isExpected && (replica.isAuthOn || replica.mayTurnAuthOn)
     }
+
+    /// Whether a new member is to be told of `add-server`.
+    public var mayNeedAdministrator: Bool { replica.isAuthOn && (!isAutomatic || doClientsPassAsPeers) }
+
+    private var doClientsPassAsPeers: Bool { sharesPortWithClients || advertisement.policy.access?.contains(.clientsPassAsPeers) == true }
 
     func isApplicant(_ hello: Hello) -> Bool {
         hello.features.auto != nil && (hello.cluster == 0 || hello.cluster == identity.cluster) && !advertisement.contradicts(hello)

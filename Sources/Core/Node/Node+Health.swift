@@ -34,8 +34,8 @@ extension Node {
         check.hasLostMirror = replica.hasLostMirror(at: now)
         check.hasLossyLink = !lossyLinks.isEmpty
         check.slowMembers = replica.slowMembers.compactMap { id, slowness in view.configuration[id].map { ($0.name, slowness) } }
-        check.archiveSettings[identity.name] = advertisement.archive
-        for (member, settings) in peerArchives { check.archiveSettings[member.name] = settings }
+        check.policies[identity.name] = advertisement.policy
+        for (member, policy) in peerPolicies { check.policies[member.name] = policy }
         for member in view.configuration.members {
             check.problems[member.name] = member.id == view.id ? ownProblem(view, at: now) : problem(of: member.id, view, at: now)
         }

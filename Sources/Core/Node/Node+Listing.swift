@@ -11,7 +11,7 @@ public struct Advertisement: Sendable, Equatable {
     /// The token with which it would found a cluster.
     public var token: String?
     /// See `Node.announce`.
-    var archive: ArchiveSettings?
+    var policy = MemberPolicy()
 
     public init(peerURLs: [String] = [], clientURLs: [String] = [], token: String? = nil) {
         (self.peerURLs, self.clientURLs, self.token) = (peerURLs, clientURLs, token)
@@ -29,7 +29,8 @@ public struct Advertisement: Sendable, Equatable {
     public func add(to hello: inout Hello) {
         (hello.peerURLs, hello.clientURLs) = (peerURLs, clientURLs)
         hello.features.owner = owner
-        hello.archive = archive
+        hello.archive = policy.archive
+        hello.access = policy.access
     }
 }
 

@@ -30,11 +30,11 @@ public struct Peer: Sendable {
     var hello: Hello?
     /// When a connection was last closed because this peer did not answer on it, and the objection to whoever did.
     var redial: (at: Instant, objection: String?)?
-    /// A quota or an archive setting has changed during this connection, so answers to later greetings count too.
+    /// A quota or the policy has changed during this connection, so answers to later greetings count too.
     var exchangesQuota = false
     /// In a greeting of its own that came before its answer.
     var announcedQuota: Int?
-    var announcedArchive: ArchiveSettings?
+    var announcedPolicy: MemberPolicy?
 
     init(_ member: Configuration.Member, now: Instant) {
         silentSince = now
@@ -219,7 +219,7 @@ extension Node {
             $0.isConnected = false
             $0.hello = nil
             ($0.exchangesQuota, $0.announcedQuota) = (false, nil)
-            $0.announcedArchive = nil
+            $0.announcedPolicy = nil
             $0.greetAt = .never
         }
         guard peer.isGreeted else { return }

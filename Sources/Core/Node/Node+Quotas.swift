@@ -3,8 +3,7 @@ public import Consensus
 import LogFormat
 import Replica
 
-// A member whose quota or archive settings change greets its peers again. Each asks back on its own connection, where it has checked who
-// answers.
+// A member whose quota or policy changes greets its peers again. Each asks back on its own connection, where it has checked who answers.
 extension Node {
     mutating func resize(to limits: ReplicaLimits, _ parameters: Parameters) {
         replica.resize(to: limits, parameters)
@@ -13,27 +12,42 @@ extension Node {
 
     /// Call it before the first step, and between steps. The greetings leave with the next step.
     public mutating func announce(_ archive: ArchiveSettings) {
-        guard advertisement.archive != archive else { return }
-        advertisement.archive = archive
+        announce(MemberPolicy(archive: archive, access: advertisement.policy.access))
+    }
+
+    public mutating func announce(_ access: AccessSettings) {
+        announce(MemberPolicy(archive: advertisement.policy.archive, access: access))
+    }
+
+    private mutating func announce(_ policy: MemberPolicy) {
+        guard advertisement.policy != policy else { return }
+        advertisement.policy = policy
         for peer in peers { greetForQuota(peer.id, at: now) }
+    }
+
+    /// Of the connected members.
+    var peerPolicies: [(member: Configuration.Member, policy: MemberPolicy)] {
+        replica.configuration.members.compactMap { member in
+            guard let peer = peer(member.id), peer.isGreeted, let hello = peer.hello else { return nil }
+            return (member, hello.policy)
+        }
     }
 
     /// Of the connected members that announce theirs.
     public var peerArchives: [(member: Configuration.Member, settings: ArchiveSettings)] {
-        replica.configuration.members.compactMap { member in
-            guard let peer = peer(member.id), peer.isGreeted, let settings = peer.hello?.archive else { return nil }
-            return (member, settings)
-        }
+        peerPolicies.compactMap { member, policy in policy.archive.map { (member, $0) } }
     }
 
-    private mutating func noteArchive(announcedIn hello: Hello) {
-        guard hello.cluster == identity.cluster, let archive = hello.archive, let peer = peer(hello.from), peer.isConnected else { return }
-        guard peer.isGreeted else { return update(peer.id) { $0.announcedArchive = archive } }
-        if archive != peer.hello?.archive { greetForQuota(peer.id, at: now) }
+    private mutating func notePolicy(announcedIn hello: Hello) {
+        guard hello.cluster == identity.cluster, hello.policy != MemberPolicy(), let peer = peer(hello.from), peer.isConnected else {
+            return
+        }
+        guard peer.isGreeted else { return update(peer.id) { $0.announcedPolicy = hello.policy } }
+        if hello.policy != peer.hello?.policy { greetForQuota(peer.id, at: now) }
     }
 
     mutating func noteQuota(announcedIn hello: Hello) {
-        noteArchive(announcedIn: hello)
+        notePolicy(announcedIn: hello)
         guard hello.cluster == identity.cluster, let peer = peer(hello.from), peer.isConnected else { return }
         guard peer.isGreeted else { return update(peer.id) { $0.announcedQuota = hello.largerQuota ?? hello.quota } }
         if !hello.isStarting, (hello.quota, hello.largerQuota) != (peer.hello?.quota, peer.hello?.largerQuota) {
@@ -46,10 +60,10 @@ extension Node {
         guard let peer = peer(hello.from) else { return }
         update(peer.id) {
             $0.announcedQuota = nil
-            $0.announcedArchive = nil
+            $0.announcedPolicy = nil
         }
-        let hasNewerArchive = peer.announcedArchive.map { $0 != hello.archive } == true
-        if peer.exchangesQuota || hasNewerArchive || peer.announcedQuota.map({ $0 != hello.largerQuota ?? hello.quota }) == true {
+        let hasNewerPolicy = peer.announcedPolicy.map { $0 != hello.policy } == true
+        if peer.exchangesQuota || hasNewerPolicy || peer.announcedQuota.map({ $0 != hello.largerQuota ?? hello.quota }) == true {
             greetForQuota(peer.id, at: now)
         }
     }

@@ -25,6 +25,8 @@ public final class Credentials: @unchecked Sendable {
     public let own: Certificate?
     /// By `Certificate.id`.
     public let revoked: Set<String>
+    /// No trusted authority has issued any of the revocation lists. One is enough, because only clients may show an intermediate.
+    public let hasForeignRevocations: Bool
     public let policy: TLSPolicy
     let files: CredentialFiles
 
@@ -40,6 +42,7 @@ public final class Credentials: @unchecked Sendable {
             if policy.trust == .system { SSL_CTX_set_default_verify_paths(context) }
             if !policy.identifiesMembers { TLSPolicy.relax(SSL_CTX_get_cert_store(context)) }
             own = try Self.identify(files, context)
+            hasForeignRevocations = policy.trust == .system ? false : try Self.areForeign(files.revocations, to: context)
         } catch {
             SSL_CTX_free(context)
             throw error
@@ -97,19 +100,35 @@ public final class Credentials: @unchecked Sendable {
         }
     }
 
-    /// The file is the operator's, as the authorities' is: neither the lists' signatures nor their dates are checked.
+    /// The file is the operator's, as the authorities' is: a list applies whatever its signature and its dates.
     static func revoked(in file: String) throws(TLSFailure) -> Set<String> {
-        ERR_clear_error()
-        let pem = try PEMFile(file)
-        defer { withExtendedLifetime(pem) {} }
-        var (revoked, lists) = (Set<String>(), 0)
-        var isAtEnd = false
-        while let list = pem.isDER ? d2i_X509_CRL_bio(pem.bio, nil) : PEM_read_bio_X509_CRL(pem.bio, nil, nil, nil) {
+        var revoked = Set<String>()
+        try forEachList(in: file) { list in
             let entries = X509_CRL_get_REVOKED(list)
             for place in 0..<max(OPENSSL_sk_num(entries), 0) {
                 let serial = X509_REVOKED_get0_serialNumber(OpaquePointer(OPENSSL_sk_value(entries, place)))
                 revoked.insert(Certificate.id(X509_CRL_get_issuer(list), serial))
             }
+        }
+        return revoked
+    }
+
+    private static func areForeign(_ file: String?, to context: OpaquePointer) throws(TLSFailure) -> Bool {
+        guard let file else { return false }
+        let authorities = Authorities(of: context)
+        var isForeign = true
+        try forEachList(in: file) { isForeign = isForeign && !authorities.haveIssued(list: $0) }
+        return isForeign
+    }
+
+    private static func forEachList(in file: String, _ use: (OpaquePointer) -> Void) throws(TLSFailure) {
+        ERR_clear_error()
+        let pem = try PEMFile(file)
+        defer { withExtendedLifetime(pem) {} }
+        var lists = 0
+        var isAtEnd = false
+        while let list = pem.isDER ? d2i_X509_CRL_bio(pem.bio, nil) : PEM_read_bio_X509_CRL(pem.bio, nil, nil, nil) {
+            use(list)
             X509_CRL_free(list)
             lists += 1
             isAtEnd = BIO_ctrl_pending(pem.bio) == 0
@@ -119,7 +138,6 @@ public final class Credentials: @unchecked Sendable {
             throw .ofOpenSSL("cannot read a certificate revocation list from \(file)")
         }
         ERR_clear_error()
-        return revoked
     }
 
     private static func identify(_ files: CredentialFiles, _ context: OpaquePointer) throws(TLSFailure) -> Certificate? {

@@ -27,6 +27,7 @@ final class ArchiveRunner: @unchecked Sendable {
     private let options: ArchiveOptions
     private let versions: FrozenVersions
     private let log: Logger
+    private let keeper: RetentionKeeper
     private var archiver: Archiver
     /// With the key of the archiver's timeline.
     private var archive: Archive
@@ -39,7 +40,8 @@ final class ArchiveRunner: @unchecked Sendable {
     private var forks: UInt64 = 0
     private var isStopped = false
 
-    init(_ store: Store, _ options: ArchiveOptions, log: Logger) {
+    init(_ store: Store, _ options: ArchiveOptions, in directory: String, log: Logger) {
+        keeper = RetentionKeeper(in: directory, on: store.loop, log: log)
         (loop, engine, requests, versions) = (store.loop, store.engine, store.requests, store.versions)
         (self.options, archive, self.log) = (options, options.archive, log)
         archiver = Archiver(cluster: engine.node.identity.cluster, limits: options.limits)
@@ -92,6 +94,9 @@ final class ArchiveRunner: @unchecked Sendable {
         var settings = options.settings
         settings.keyID = archive.cipher?.keyID ?? ""
         archiver.notePeers(engine.node.peerArchives.map(\.settings), own: settings)
+        keeper.review(engine.node, retention: options.limits.retention)
+        archiver.retain(for: keeper.retentions.period)
+        settings.longestRetentionMs = keeper.retentions.longestHeardMs
         archiver.advance(engine.node.replica, engine.appliedTimes, at: moment)
         settings.firstUpload = archiver.firstUpload
         engine.node.announce(settings)

@@ -12,6 +12,7 @@ package final class CredentialWatch {
     private let log: Logger
     private var timer: EventLoop.Timer!
     private var warnAt = Instant.zero
+    var onReload: () -> Void = {}
 
     private static let pause = Interval.seconds(1)
     package static let complaint = "the changed certificates cannot be used; keeping the old ones"
@@ -39,6 +40,7 @@ package final class CredentialWatch {
         case .success?:
             log.notice("loaded new certificates for new connections")
             warnAt = .zero
+            onReload()
         case .failure(let failure)?: log.error("\(Self.complaint): \(failure)")
         case nil: break
         }

@@ -64,8 +64,11 @@ public actor Member {
         telemetry = Telemetry(store, peers, server, threads.disk, tracer, wasDamaged: wasDamaged, log: log)
         grpc = GRPCFrontend(server, health, store, tracer, log: log)
         credentialWatches = options.credentialStores.map { CredentialWatch(loop, $0, log: log) }
-        archive = options.archive.map { [store] in ArchiveRunner(store, $0, log: log) }
+        archive = options.archive.map { [store] in ArchiveRunner(store, $0, in: directory.path, log: log) }
         store.cluster.archiveStatus = { [weak archive] in archive?.status }
+        let announceAccess = { [engine] in engine.node.announce(options.accessSettings) }
+        announceAccess()
+        for watch in credentialWatches { watch.onReload = announceAccess }
     }
 
     /// HOST:PORT as others reach this member.

@@ -19,9 +19,12 @@ extension MemberOptions {
         }
     }
 
-    /// Why no cluster would form with this certificate. `--check-config` fails on these. A start only warns: a lone member may work
-    /// all the same, and the files can be replaced while it runs.
-    public var certificateProblems: [String] {
+    /// `--check-config` fails on these. A start only warns: a lone member may work all the same, and the files can be replaced while
+    /// it runs.
+    public var certificateProblems: [String] { ownCertificateProblems + revocationProblems }
+
+    /// Why no cluster would form with this certificate.
+    private var ownCertificateProblems: [String] {
         let store = listeners.hasPeerListener ? listeners.peerCredentials : credentials
         guard let current = store?.current, listeners.dialCredentials == nil else { return [] }
         let listed = initialCluster.first { $0.name == name ?? current.own?.name }?.address

@@ -96,6 +96,26 @@ def test_a_member_without_an_archive_is_named_before_and_while_it_leads(archivin
     health_says(cluster, "--archive is missing on n2, so nothing is archived")
 
 
+def test_an_absent_voter_s_longer_retention_applies_after_the_others_restart(archiving):
+    short, long = (["--archive", archiving.url, *FAST, "--archive-retention", period] for period in ("1s", "1h"))
+    cluster = start(archiving, long, short, short)
+    health_says(cluster, "--archive-retention is 3600 s on n1")
+    cluster.wait_for_archive()
+    first = archiving.objects("base")[0]
+    eventually(lambda: all("36ee80" in (member.data / ".retentions").read_text() for member in cluster.members[1:]),
+               "the others have recorded the hour", ignoring=FileNotFoundError)
+    for member in cluster.members:
+        member.kill()
+    for member in cluster.members[1:]:
+        member.start()
+    keys = Keys(cluster[1].wait_until_ready().endpoint)
+    bases = len(archiving.objects("base"))
+    eventually(lambda: keys.put(b"k", b"v") and (len(archiving.objects("base")) > bases + 2 or not first.exists()), "bases age", pause=0.1)
+    assert first.exists()
+    restart(cluster, cluster[0], short)
+    eventually(lambda: not first.exists(), "the retention that all voters have applies")
+
+
 def test_one_url_that_is_other_storage_on_a_follower_is_named(archiving):
     # The link leads each process to its own working directory.
     flags = ["--archive", "file:///proc/self/cwd/archive", *FAST]

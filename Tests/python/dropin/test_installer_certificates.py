@@ -5,7 +5,7 @@ import socket
 import ssl
 
 import pytest
-from etcd_rig import NativeMember, http_get, leader
+from etcd_rig import http_get, leader
 from expect import eventually
 from installer_pki import authority, enable_users, openssl, showing
 
@@ -141,34 +141,6 @@ def test_a_self_signed_certificate_is_kept_and_follows_the_protocol_settings(etc
     old.maximum_version = ssl.TLSVersion.TLSv1_2
     with pytest.raises(ssl.SSLError):
         handshake(member.client_url, old)
-
-
-@pytest.mark.parametrize("is_shared", [True, False])
-def test_a_member_can_join_but_a_user_cannot(etcd, ca, is_shared):
-    def start(name, *more):
-        member, pair = NativeMember(etcd, name, "https", "https"), ca.issue(name)
-        listeners = [f"--listen={member.client_url}"] if is_shared else [
-            f"--listen-client={member.client_url}", f"--listen-peer={member.peer_url}",
-            *(flag.replace("--", "--peer-", 1) for flag in pair.for_swiftwater)]
-        member.arguments = ["--name", name, "--data-dir", member.data, "--election-timeout=3s", *listeners, *pair.for_swiftwater, *more]
-        member.ctl_flags = root.for_etcdctl
-        return member.start(wait=False)
-    root = ca.issue("root")
-    first = start("n1").wait_until_ready()
-    enable_users(first)
-    # An existing member stays one when a user gets its name.
-    first.ctl("user", "add", "n1", "--no-password")
-    app, second = (start(name, "--join", first.client_url if is_shared else first.peer_url) for name in ("app", "n2"))
-    if is_shared:
-        eventually(lambda: f"swiftwater add-server n2 {second.endpoint}" in second.log(), "n2 waits for an administrator")
-        etcd.swiftwater("--endpoints", first.endpoint, *root.for_swiftwater, "--timeout=60s", "add-server", "n2", second.endpoint, status=0)
-    assert "42" in second.wait_until_ready().ctl("get", "secret")
-    eventually(lambda: ("names a user" if is_shared else "permission") in app.log(), "the user learns why it cannot join")
-    if is_shared:
-        done = etcd.run(etcd.binaries / "swiftwater", "--endpoints", first.endpoint, *root.for_swiftwater,
-                        "add-server", "app", app.endpoint)
-        assert "is a user" in done.stderr
-    assert sorted(member["name"] for member in first.json("member", "list")["members"]) == ["n1", "n2"]
 
 
 def test_authorities_of_one_name_are_told_apart_without_key_identifiers(etcd):

@@ -74,6 +74,27 @@ def test_revoked(rig):
     check(rig, "--crl revokes", [*certificates.flags("n1"), "--crl", certificates.file("ca.crl")])
 
 
+@pytest.mark.parametrize("flag", ["--crl", "--peer-crl"])
+def test_a_revocation_list_needs_a_trusted_issuer(rig, flag):
+    own, namesake = Certificates(rig), Certificates(rig, "namesake")
+    own.member("n1")
+    words = own.flags("n1")
+    if flag == "--peer-crl":
+        words = [word.replace("--", "--peer-", 1) if word.startswith("--") else word for word in words]
+        words += ["--listen-client", "http://127.0.0.1:1", "--listen-peer", "https://127.0.0.1:2"]
+    check(rig, f"no trusted authority has issued {flag}", [*words, flag, namesake.file("ca.crl")])
+    (rig.directory / "both").write_text("".join((each.directory / "ca.crl").read_text() for each in (namesake, own)))
+    check(rig, None, [*words, flag, "both"])
+
+
+def test_an_intermediate_in_the_member_s_chain_may_issue_the_revocation_list(authorities):
+    (authorities.directory / "index").write_text("")
+    (authorities.directory / "config").write_text("[own]\ndatabase=index\n")
+    openssl(authorities, "ca -config config -name own -md sha256 -cert middle.crt -keyfile middle.key -gencrl -crldays 1 -out list")
+    check(authorities, None, [*flags(authorities, issuer="middle", chain=["middle"]), "--crl", "list"])
+    check(authorities, "no trusted authority", [*flags(authorities), "--crl", "list"])
+
+
 def test_revocation_is_all_or_nothing(rig):
     certificates = Certificates(rig)
     for _ in range(2):

@@ -1,4 +1,4 @@
-@_spi(Sabotage) import Base
+@_spi(Sabotage) public import Base
 import Keyspace
 import Replica
 
@@ -21,12 +21,17 @@ struct BaseLane: Sendable {
         case pruning
     }
 
+    /// Longer than any setting, so that nothing expires.
+    static let unknownRetention = Interval.seconds(200 * 365 * 86_400)
+
     var step = Step.idle
     var newest: ArchivePoint?
     /// Of the segments after `newest`.
     var replayCost = 0
     var due = Instant.zero
     var pruneDue = Instant.zero
+    /// See `Archiver.retain`.
+    var retention = Interval.zero
     var failures = 0
     var problem: ArchiveError?
     var pruneProblem: ArchiveError?
@@ -42,6 +47,13 @@ extension Archiver {
         case .waiting, .uploading: true
         case .idle, .freezing, .pruning: false
         }
+    }
+
+    /// Takes `VoterRetentions.period`. The host calls it before `advance`.
+    public mutating func retain(for period: Interval?) {
+        let retention = period ?? BaseLane.unknownRetention
+        if retention < bases.retention { bases.pruneDue = .zero }
+        bases.retention = retention
     }
 
     /// That version retains too much memory. Its runner ends an upload that has begun.
@@ -71,9 +83,10 @@ extension Archiver {
         case .idle where !isFinishing && moment.now >= bases.pruneDue:
             guard let timeline, ledTerm != nil, claim?.term == ledTerm else { return }
             (bases.step, bases.pruneDue) = (.pruning, moment.now + limits.prunePause)
+            let period = max(limits.retention, bases.retention)
             let retention = Retention(
-                periodMs: limits.retention.milliseconds, nowMs: moment.wallMs, lastIndex: end?.index ?? 0, logMs: end?.logMs ?? 0,
-                oldThrough: times.lastIndex(olderThan: limits.retention, at: moment.now), sabotage: limits.sabotage)
+                periodMs: period.milliseconds, nowMs: moment.wallMs, lastIndex: end?.index ?? 0, logMs: end?.logMs ?? 0,
+                oldThrough: times.lastIndex(olderThan: period, at: moment.now), sabotage: limits.sabotage)
             run(.prune(timeline, retention), on: .base)
         default: break
         }

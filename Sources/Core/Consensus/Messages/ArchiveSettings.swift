@@ -11,6 +11,8 @@ public struct ArchiveSettings: Equatable, Sendable {
     public var restores = false
     /// See `Archiver.firstUpload`.
     public var firstUpload: Index = 0
+    /// The longest retention that the voters have announced to this member, or 0 if it has not heard from all of them.
+    public var longestRetentionMs: UInt64 = 0
 
     public init() {}
 }

@@ -30,6 +30,8 @@ public struct Hello: Equatable, Sendable, PeerLocation {
     public var succession: Succession
     /// Nil while the member starts.
     public var archive: ArchiveSettings?
+    /// Nil while the member starts, and before 0.7.0.
+    public var access: AccessSettings?
 
     public init(
         cluster: ClusterID, group: UInt64 = 0, from: MemberID, to: MemberID,

@@ -84,7 +84,7 @@ struct NodeSummary: Sendable {
     /// It follows a leader as a committed member.
     var isSettled = false
     var hasHadPlace = false
-    var hasUsers = false
+    var mayNeedAdministrator = false
     var isRemoved = false
     /// The present leader has taken a client's write.
     var hasFreshWrite = false
@@ -103,7 +103,7 @@ extension NodeSummary {
         isLeader = node.replica.role == .leader
         isSettled = isLed && !node.replica.isWarmingUp && node.replica.configuration[node.replica.id] != nil
         hasHadPlace = node.hasHadPlace
-        hasUsers = node.replica.isAuthOn
+        mayNeedAdministrator = node.mayNeedAdministrator
         isRemoved = node.replica.isRemoved
         hasFreshWrite = isLed && node.replica.lastWrite.term == node.replica.term
         isAheadOfDisk = node.replica.appliedIndex > node.replica.durableIndex

@@ -108,7 +108,7 @@ struct Evidence: Sendable {
         features.record = record
         features.isWaking = !activity.isAwake
         features.copy = own.copy
-        features.needsAdministrator = own.node.hasUsers && !(settings.isAutomatic && settings.hasPeerListener)
+        features.needsAdministrator = own.node.mayNeedAdministrator
         features.sources = isArchiveCurrent && archive.doubt == nil ? .archive : .directory
     }
 

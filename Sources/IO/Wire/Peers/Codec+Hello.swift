@@ -25,7 +25,14 @@ extension Wire.Codec {
         (message.pointee.n_peer_urls, message.pointee.peer_urls) = build(urls: hello.peerURLs)
         (message.pointee.n_client_urls, message.pointee.client_urls) = build(urls: hello.clientURLs)
         message.pointee.archive = hello.archive.map(build(settings:))
+        message.pointee.access = hello.access.map(build(access:))
         return pack(message)
+    }
+
+    private func build(access: AccessSettings) -> UnsafeMutablePointer<Swiftwater__V1__AccessSettings> {
+        let message = arena.make(swiftwater__v1__access_settings__init)
+        message.pointee.flags = access.rawValue
+        return message
     }
 
     private func build(settings: ArchiveSettings) -> UnsafeMutablePointer<Swiftwater__V1__ArchiveSettings> {
@@ -36,6 +43,7 @@ extension Wire.Codec {
         message.pointee.interval_ms = settings.intervalMs
         message.pointee.restores = settings.restores ? 1 : 0
         message.pointee.first_upload = settings.firstUpload.rawValue
+        message.pointee.longest_retention_ms = settings.longestRetentionMs
         return message
     }
 
@@ -66,6 +74,7 @@ extension Wire.Codec {
             hello.peerURLs = try Wire.urls(message.peer_urls, message.n_peer_urls)
             hello.clientURLs = try Wire.urls(message.client_urls, message.n_client_urls)
             hello.archive = try message.archive?.pointee.decoded
+            hello.access = message.access.map { AccessSettings(rawValue: $0.pointee.flags) }
             return hello
         }
     }
@@ -81,6 +90,7 @@ extension Swiftwater__V1__ArchiveSettings {
             settings.intervalMs = interval_ms
             settings.restores = restores != 0
             settings.firstUpload = Index(first_upload)
+            settings.longestRetentionMs = longest_retention_ms
             return settings
         }
     }

@@ -40,7 +40,9 @@ extension Cluster {
             // Since the call's headers, authentication may have been turned on, or its member removed.
             guard !engine.node.replica.isAuthOn else { return call.fail(AuthRefusal.unknownCaller.failure) }
         }
-        if let refusal = MemberCalls(store: call.store).refusal(ofNewMember: request.name) { return call.fail(refusal) }
+        let calls = MemberCalls(store: call.store)
+        guard !calls.needsAdministrator(call, toAdd: request.name) else { return call.fail(AuthRefusal.unknownCaller.failure) }
+        if let refusal = calls.refusal(ofNewMember: request.name) { return call.fail(refusal) }
         // The gate judged the call's headers, which may have come long before its message.
         if let refusal = call.store.gate.refusal(of: .administer, to: call) { return call.fail(refusal.failure) }
         engine.input.newcomers.append(

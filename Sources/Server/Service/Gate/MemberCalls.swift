@@ -10,8 +10,8 @@ import Wire
 /// Decides who the caller is when a connection looks like a member's.
 ///
 /// Installers give clients both key usages and the peers' authority. So a certificate that names a user is that user, unless the
-/// configuration has a member of that name. With users on, an unknown name cannot join through a shared port: it may be a
-/// deleted user's.
+/// configuration has a member of that name. With users on, an unknown name cannot join where a client's certificate would pass:
+/// it may be a deleted user's.
 struct MemberCalls {
     let store: Store
 
@@ -50,6 +50,12 @@ struct MemberCalls {
             store.engine.node.replica.auth[user: Bytes(utf8: name)] != nil
         else { return nil }
         return Status(.permissionDenied, "'\(name)' is a user, so its certificate cannot act as a member: give the member another name")
+    }
+
+    /// On a peer listener a certificate names no member, so the name in the request decides.
+    func needsAdministrator(_ call: Call, toAdd name: String) -> Bool {
+        let isFromPeer = call.caller == .member && (call.exchange as? ServerCall)?.role == .peer && !Self.isForwarded(call)
+        return isFromPeer && store.engine.node.needsAdministrator(toAdmit: name)
     }
 
     /// Such a call must be identified by the present users, not by those of a log that is still being applied.

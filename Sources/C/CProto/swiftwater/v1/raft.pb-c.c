@@ -187,6 +187,51 @@ void   swiftwater__v1__archive_settings__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__archive_settings__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__access_settings__init
+                     (Swiftwater__V1__AccessSettings         *message)
+{
+  static const Swiftwater__V1__AccessSettings init_value = SWIFTWATER__V1__ACCESS_SETTINGS__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__access_settings__get_packed_size
+                     (const Swiftwater__V1__AccessSettings *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__access_settings__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__access_settings__pack
+                     (const Swiftwater__V1__AccessSettings *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__access_settings__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__access_settings__pack_to_buffer
+                     (const Swiftwater__V1__AccessSettings *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__access_settings__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__AccessSettings *
+       swiftwater__v1__access_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__AccessSettings *)
+     protobuf_c_message_unpack (&swiftwater__v1__access_settings__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__access_settings__free_unpacked
+                     (Swiftwater__V1__AccessSettings *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__access_settings__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__request_vote_request__init
                      (Swiftwater__V1__RequestVoteRequest         *message)
 {
@@ -1409,7 +1454,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__entry__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descriptors[17] =
+static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descriptors[18] =
 {
   {
     "cluster",
@@ -1615,8 +1660,21 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "access",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__HelloRequest, access),
+    &swiftwater__v1__access_settings__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__hello_request__field_indices_by_name[] = {
+  17,   /* field[17] = access */
   7,   /* field[7] = address */
   16,   /* field[16] = archive */
   15,   /* field[15] = client_urls */
@@ -1641,7 +1699,7 @@ static const ProtobufCIntRange swiftwater__v1__hello_request__number_ranges[4 + 
   { 6, 4 },
   { 9, 6 },
   { 16, 12 },
-  { 0, 17 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor =
 {
@@ -1651,14 +1709,14 @@ const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor =
   "Swiftwater__V1__HelloRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__HelloRequest),
-  17,
+  18,
   swiftwater__v1__hello_request__field_descriptors,
   swiftwater__v1__hello_request__field_indices_by_name,
   4,  swiftwater__v1__hello_request__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__hello_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_descriptors[17] =
+static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_descriptors[18] =
 {
   {
     "cluster",
@@ -1864,8 +1922,21 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "access",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__HelloResponse, access),
+    &swiftwater__v1__access_settings__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__hello_response__field_indices_by_name[] = {
+  17,   /* field[17] = access */
   7,   /* field[7] = address */
   16,   /* field[16] = archive */
   15,   /* field[15] = client_urls */
@@ -1890,7 +1961,7 @@ static const ProtobufCIntRange swiftwater__v1__hello_response__number_ranges[4 +
   { 6, 4 },
   { 9, 6 },
   { 16, 12 },
-  { 0, 17 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor =
 {
@@ -1900,14 +1971,14 @@ const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor =
   "Swiftwater__V1__HelloResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__HelloResponse),
-  17,
+  18,
   swiftwater__v1__hello_response__field_descriptors,
   swiftwater__v1__hello_response__field_indices_by_name,
   4,  swiftwater__v1__hello_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__hello_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__archive_settings__field_descriptors[6] =
+static const ProtobufCFieldDescriptor swiftwater__v1__archive_settings__field_descriptors[7] =
 {
   {
     "url",
@@ -1981,11 +2052,24 @@ static const ProtobufCFieldDescriptor swiftwater__v1__archive_settings__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "longest_retention_ms",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveSettings, longest_retention_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__archive_settings__field_indices_by_name[] = {
   5,   /* field[5] = first_upload */
   3,   /* field[3] = interval_ms */
   1,   /* field[1] = key_id */
+  6,   /* field[6] = longest_retention_ms */
   4,   /* field[4] = restores */
   2,   /* field[2] = retention_ms */
   0,   /* field[0] = url */
@@ -1993,7 +2077,7 @@ static const unsigned swiftwater__v1__archive_settings__field_indices_by_name[] 
 static const ProtobufCIntRange swiftwater__v1__archive_settings__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__archive_settings__descriptor =
 {
@@ -2003,11 +2087,49 @@ const ProtobufCMessageDescriptor swiftwater__v1__archive_settings__descriptor =
   "Swiftwater__V1__ArchiveSettings",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__ArchiveSettings),
-  6,
+  7,
   swiftwater__v1__archive_settings__field_descriptors,
   swiftwater__v1__archive_settings__field_indices_by_name,
   1,  swiftwater__v1__archive_settings__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__archive_settings__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__access_settings__field_descriptors[1] =
+{
+  {
+    "flags",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AccessSettings, flags),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__access_settings__field_indices_by_name[] = {
+  0,   /* field[0] = flags */
+};
+static const ProtobufCIntRange swiftwater__v1__access_settings__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__access_settings__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.AccessSettings",
+  "AccessSettings",
+  "Swiftwater__V1__AccessSettings",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__AccessSettings),
+  1,
+  swiftwater__v1__access_settings__field_descriptors,
+  swiftwater__v1__access_settings__field_indices_by_name,
+  1,  swiftwater__v1__access_settings__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__access_settings__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__request_vote_request__field_descriptors[9] =

@@ -20,6 +20,7 @@ typedef struct Swiftwater__V1__Entry Swiftwater__V1__Entry;
 typedef struct Swiftwater__V1__HelloRequest Swiftwater__V1__HelloRequest;
 typedef struct Swiftwater__V1__HelloResponse Swiftwater__V1__HelloResponse;
 typedef struct Swiftwater__V1__ArchiveSettings Swiftwater__V1__ArchiveSettings;
+typedef struct Swiftwater__V1__AccessSettings Swiftwater__V1__AccessSettings;
 typedef struct Swiftwater__V1__RequestVoteRequest Swiftwater__V1__RequestVoteRequest;
 typedef struct Swiftwater__V1__RequestVoteResponse Swiftwater__V1__RequestVoteResponse;
 typedef struct Swiftwater__V1__AppendEntriesRequest Swiftwater__V1__AppendEntriesRequest;
@@ -189,10 +190,14 @@ struct  Swiftwater__V1__HelloRequest
    * Absent while the sender starts.
    */
   Swiftwater__V1__ArchiveSettings *archive;
+  /*
+   * Absent while the sender starts, and before 0.7.0.
+   */
+  Swiftwater__V1__AccessSettings *access;
 };
 #define SWIFTWATER__V1__HELLO_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__hello_request__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL }
+    , 0, 0, 0, 0, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL, NULL }
 
 
 /*
@@ -223,10 +228,11 @@ struct  Swiftwater__V1__HelloResponse
   size_t n_client_urls;
   ProtobufCBinaryData *client_urls;
   Swiftwater__V1__ArchiveSettings *archive;
+  Swiftwater__V1__AccessSettings *access;
 };
 #define SWIFTWATER__V1__HELLO_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__hello_response__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL }
+    , 0, 0, 0, 0, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL, NULL }
 
 
 /*
@@ -250,10 +256,30 @@ struct  Swiftwater__V1__ArchiveSettings
    * The end of a leader's first upload in its term, or 0. A follower that does not find it has other storage under the same URL.
    */
   uint64_t first_upload;
+  /*
+   * The longest retention that the voters have announced to the sender, or 0 if it has not heard from all of them.
+   */
+  uint64_t longest_retention_ms;
 };
 #define SWIFTWATER__V1__ARCHIVE_SETTINGS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__archive_settings__descriptor) \
-    , {0,NULL}, {0,NULL}, 0, 0, 0, 0 }
+    , {0,NULL}, {0,NULL}, 0, 0, 0, 0, 0 }
+
+
+/*
+ * How a member controls access. A member greets its peers again when that changes.
+ */
+struct  Swiftwater__V1__AccessSettings
+{
+  ProtobufCMessage base;
+  /*
+   * One bit for each setting or finding: see Sources/Core/Consensus/Messages/MemberPolicy.swift.
+   */
+  uint64_t flags;
+};
+#define SWIFTWATER__V1__ACCESS_SETTINGS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__access_settings__descriptor) \
+    , 0 }
 
 
 struct  Swiftwater__V1__RequestVoteRequest
@@ -1047,6 +1073,25 @@ Swiftwater__V1__ArchiveSettings *
 void   swiftwater__v1__archive_settings__free_unpacked
                      (Swiftwater__V1__ArchiveSettings *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__AccessSettings methods */
+void   swiftwater__v1__access_settings__init
+                     (Swiftwater__V1__AccessSettings         *message);
+size_t swiftwater__v1__access_settings__get_packed_size
+                     (const Swiftwater__V1__AccessSettings   *message);
+size_t swiftwater__v1__access_settings__pack
+                     (const Swiftwater__V1__AccessSettings   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__access_settings__pack_to_buffer
+                     (const Swiftwater__V1__AccessSettings   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__AccessSettings *
+       swiftwater__v1__access_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__access_settings__free_unpacked
+                     (Swiftwater__V1__AccessSettings *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__RequestVoteRequest methods */
 void   swiftwater__v1__request_vote_request__init
                      (Swiftwater__V1__RequestVoteRequest         *message);
@@ -1517,6 +1562,9 @@ typedef void (*Swiftwater__V1__HelloResponse_Closure)
 typedef void (*Swiftwater__V1__ArchiveSettings_Closure)
                  (const Swiftwater__V1__ArchiveSettings *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__AccessSettings_Closure)
+                 (const Swiftwater__V1__AccessSettings *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__RequestVoteRequest_Closure)
                  (const Swiftwater__V1__RequestVoteRequest *message,
                   void *closure_data);
@@ -1600,6 +1648,7 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__entry__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__archive_settings__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__access_settings__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__request_vote_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__request_vote_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descriptor;
