@@ -144,6 +144,29 @@ import Testing
         #expect(throws: BackupFault.newerFormat(2, at: UInt64(end))) { try check(newer(end, 32)) }
     }
 
+    @Test(
+        "the restorable part has no history or sessions, and restores like the whole", arguments: [FeatureLevel.first, .history, .newest])
+    func restorable(level: FeatureLevel) throws {
+        let whole = try SnapshotTests().sample(seed: 5, commands: 200)
+        whole.space.contents.raise(to: level)
+        let secret: Bytes = "a deleted secret"
+        for value in [Bytes([UInt8](repeating: 7, count: 20_000)), secret] {
+            try whole.run(.single(.set(key: "password", value: .data(value))))
+        }
+        try whole.run(.single(.delete(key: "password")), session: try whole.open(SessionLimits()), sequence: 1)
+        try whole.run(.single(.set(key: "password", value: .data("current"))))
+        let part = Space()
+        part.space.contents = FrozenKeyspace(contents: whole.contents).restorable.contents
+        let bytes = backup(part, chunkBytes: 1 << 20)
+        #expect(backup(whole, chunkBytes: 1 << 20).contains(secret.array))
+        #expect(!bytes.contains(secret.array))
+        part.space.contents = try read(bytes).contents
+        #expect(part.sessionCount == 0 && part.contents.history.cost == 0)
+        #expect(part.contents.history.limits == whole.contents.history.limits)
+        for each in [part, whole] { each.space.beginAnew(at: 1_000_000, revision: 1_000_000) }
+        SnapshotTests().expectSame(whole.contents, part.contents)
+    }
+
     @Test("what begins anew keeps keys and time, and forgets sessions; its revision has never been there")
     func beginsAnew() throws {
         let space = try SnapshotTests().sample(seed: 5, commands: 200)

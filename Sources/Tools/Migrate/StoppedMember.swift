@@ -86,7 +86,7 @@ struct StoppedMember: ~Copyable {
     /// As a backup. What becomes of it, the target tells.
     func copy(to target: BackupTarget) {
         let content = SnapshotEncoder(
-            salvage.keyspace.frozen(), term: salvage.term, configurationIndex: salvage.configuration.index,
+            salvage.keyspace.frozen().restorable, term: salvage.term, configurationIndex: salvage.configuration.index,
             configuration: salvage.configuration.configuration.encode())
         var encoder = BackupEncoder(content, cluster: cluster, member: salvage.member, takenMs: wallMilliseconds())
         while let data = encoder.next() {

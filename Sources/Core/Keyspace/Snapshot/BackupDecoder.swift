@@ -138,9 +138,14 @@ extension Keyspace {
             return true
         }
         contents.setHeld(false, held)
-        // Some of them may have been ended since the backup.
-        contents.auth.tokens = TokenTable()
-        let old = contents.sessions
-        contents.sessions = SessionTable([], limits: old.limits, level: contents.featureLevel, firstID: old.firstID)
+        contents.endSessions()
+    }
+}
+
+extension KeyspaceContents {
+    /// Tokens go too, because some may have been ended since the backup.
+    mutating func endSessions() {
+        auth.tokens = TokenTable()
+        sessions = SessionTable([], limits: sessions.limits, level: featureLevel, firstID: sessions.firstID)
     }
 }

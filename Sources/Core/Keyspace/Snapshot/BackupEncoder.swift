@@ -43,3 +43,16 @@ public struct BackupEncoder: Sendable {
         return piece
     }
 }
+
+extension FrozenKeyspace {
+    /// The part that a restore keeps, and so all that a backup may hold. History and the answers that sessions remember contain deleted
+    /// values. An archive's base needs both, because later entries depend on them.
+    public var restorable: FrozenKeyspace {
+        var kept = contents
+        kept.endSessions()
+        kept.history.compact(to: revision)
+        // The compacted history still holds its memory.
+        if let past = kept.history.past { kept.history = History(past, kept.featureLevel) }
+        return FrozenKeyspace(contents: kept)
+    }
+}

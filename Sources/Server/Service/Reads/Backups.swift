@@ -65,16 +65,16 @@ public final class Backups {
         store.freeze(call, freshness, for: .inspect) { [self] keyspace, version, _ in
             guard call.hold(.backups) else { return call.fail(store.ledger.refusal(.backups)) }
             // Its term may be out of the log by now, when a snapshot has just been installed.
-            guard let content = store.engine.node.replica.encoder(of: keyspace, chunkBytes: Self.pieceBytes) else {
+            guard let content = store.engine.node.replica.encoder(of: keyspace.restorable, chunkBytes: Self.pieceBytes) else {
                 call.fail(Status(.unavailable, "this member's state has just been replaced: try again"))
                 return store.loop.letGo(of: keyspace)
             }
             let encoder = BackupEncoder(content, cluster: store.cluster.id, member: store.cluster.memberID, takenMs: wallMilliseconds())
+            // Neither format has history.
+            store.versions.narrow(version, to: KeyScan(.prefix("")))
             let source: any BackupSource
             if format == .etcd {
                 if let warning = keyspace.auth.etcdLockoutWarning { log.warning("\(warning)") }
-                // etcd's format has no history.
-                store.versions.narrow(version, to: KeyScan(.prefix("")))
                 source = EtcdBackup(keyspace, origin: BackupOrigin(head: encoder.head, content: content.head), pieceBytes: Self.pieceBytes)
             } else {
                 source = NativeBackup(encoder, hasSum: format == .nativeWithSum)
