@@ -59,10 +59,13 @@ struct ArgumentSafetyTests {
 
     @Test("Only --file reads a file", arguments: ["set", "put", "append", "append --item", "set --ttl 5"])
     func files(start: String) throws {
-        for value in ["-", "@notes", "@", "--file=/dev/null"] {
+        for value in ["-", "--file=/dev/null"] {
             let message = refusal { try command("\(start) k \(value)") }
             #expect(message.contains("--file") && message.contains("put -- before"))
             #expect(throws: Never.self) { try command("\(start) -- k \(value)") }
+        }
+        for value in ["@daily", "@", "@/dev/null"] {
+            #expect(try command("\(start) k \(value)") == command("\(start) -- k \(value)"))
         }
         for rest in ["k --file /dev/null", "--file /dev/null k", "--file=/dev/null k", "k --file /dev/null --timeout 1"] {
             #expect(try command("\(start) \(rest)") == command("\(start) k ''"))

@@ -51,7 +51,7 @@ struct GrammarTests {
             ("set --lease 7 k v", .operation(.setLeased(key: "k", value: .data("v"), lease: .granted(id: 7)))),
             (
                 "set k v --if-absent --ttl=2d",
-                .conditionalSet(key: "k", value: .data("v"), revision: 0, lease: .own(ttlMs: 2 * 86_400_000))
+                .conditionalSet(key: "k", value: .data("v"), revision: nil, lease: .own(ttlMs: 2 * 86_400_000))
             ),
             ("lease grant 1m", .lease(.grant(ttl: .seconds(60)))),
             ("lease keep-alive 7", .lease(.keepAlive(id: 7))),
@@ -86,10 +86,10 @@ struct GrammarTests {
             ("set-member --learner n4", .setMember(name: "n4", .voter(false))),
             ("transfer-leadership n2", .transferLeadership(name: "n2")),
             ("transaction set a b; append a 1; get a", Self.three),
-            ("set k v --if-absent", .conditionalSet(key: "k", value: .data("v"), revision: 0)),
+            ("set k v --if-absent", .conditionalSet(key: "k", value: .data("v"), revision: nil)),
             ("set k v --if-revision 7", .conditionalSet(key: "k", value: .data("v"), revision: 7)),
             ("set --if-revision=0 k v", .conditionalSet(key: "k", value: .data("v"), revision: 0)),
-            ("set --if-absent --list k a", .conditionalSet(key: "k", value: .list(ItemList(["a"] as [Bytes])), revision: 0)),
+            ("set --if-absent --list k a", .conditionalSet(key: "k", value: .list(ItemList(["a"] as [Bytes])), revision: nil)),
             ("if absent k", Self.only(Condition(.key("k"), .equal, .created(0)))),
             ("if --prefix exists k/", Self.only(Condition(.prefix("k/"), .greater, .created(0)))),
             ("if revision k = 5", Self.only(Condition(.key("k"), .equal, .modified(5)))),

@@ -166,12 +166,11 @@ struct Arguments {
         }
         try expect(2...2)
         let word = words[1]
-        // Many programs read a file for these spellings, so the user may mean either the file or the text.
-        guard isOneShot, wordsBeforeDashes ?? 2 > 1, word == "-" || word.hasPrefix("@") else { return word }
-        let reading = word == "-" ? "to read standard input, use --file -" : "to read a file, use --file PATH"
+        // Many programs read standard input for `-`, so the user may mean either the input or the text.
+        guard isOneShot, wordsBeforeDashes ?? 2 > 1, word == "-" else { return word }
         throw UsageError(
-            "\(reference.name): the value \(Quoting.word(word)) is ambiguous",
-            hint: "\(reading); to store the text itself, put -- before the key")
+            "\(reference.name): the value - is ambiguous",
+            hint: "to read standard input, use --file -; to store the text itself, put -- before the key")
     }
 
     private func contents(of file: Bytes) throws(UsageError) -> Bytes {

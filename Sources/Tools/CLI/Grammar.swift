@@ -249,7 +249,9 @@ package struct Grammar: Sendable {
         let (revision, consistency) = (try arguments.number("--at") ?? 0, try arguments.consistency() ?? .linearizable)
         let reads = keys.map { Operation.get(key: $0).at(revision) }
         if isRaw { return .rawValue(reads[0], consistency) }
-        guard consistency == .linearizable else { throw UsageError("get: reading several keys is always linearizable; omit --consistency") }
+        guard consistency == .linearizable else {
+            throw UsageError("get: reading several keys is always linearizable; omit --consistency, or read one key at a time")
+        }
         return .values(reads)
     }
 
@@ -263,7 +265,7 @@ package struct Grammar: Sendable {
         let revision = try arguments.number("--if-revision", from: 0)
         if isNew, revision != nil { throw UsageError("set: --if-absent and --if-revision are mutually exclusive") }
         let lease = try arguments.lease()
-        guard let revision = isNew ? 0 : revision else { return .operation(.setting(key, to: value, lease)) }
+        guard isNew || revision != nil else { return .operation(.setting(key, to: value, lease)) }
         return .conditionalSet(key: key, value: value, revision: revision, lease: lease)
     }
 

@@ -16,8 +16,8 @@ enum Request: Equatable, Sendable {
     /// The inner request holds the decimal reading of the ID.
     indirect case ambiguousLease(LeaseID, Request)
     case transaction(Transaction)
-    /// Only when `revision` is still the one that last changed the key; 0: when there is no such key.
-    case conditionalSet(key: Bytes, value: Value, revision: UInt64, lease: KeyLease? = nil)
+    /// Only when `revision` is still the one that last changed the key; 0: when there is no such key. Nil, for `--if-absent`, is like 0.
+    case conditionalSet(key: Bytes, value: Value, revision: UInt64?, lease: KeyLease? = nil)
     case compact(revision: UInt64)
     /// Tells how much of the past is kept.
     case history
@@ -45,10 +45,13 @@ enum Request: Equatable, Sendable {
     case watch(WatchOrder)
     case lab(LabOrder)
 
-    /// Whether exit code 1 means that a key is missing, rather than that a condition failed.
-    var reportsMissingKeys: Bool {
+    /// Whether exit code 1 is an answer, after which a script goes on. Otherwise a condition that later lines may rely on has failed.
+    var answersWithExitCode: Bool {
         switch self {
         case .operation, .read, .rawValue, .values, .exists: true
+        case .conditionalSet(_, _, let revision, _): revision == nil
+        case .transaction(let transaction): !transaction.otherwise.isEmpty
+        case .ambiguousLease(_, let request): request.answersWithExitCode
         default: false
         }
     }

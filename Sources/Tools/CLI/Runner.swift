@@ -61,8 +61,8 @@ package struct Runner: Sendable {
             case .transaction(let transaction):
                 return ResultPrinter(style).printed(try await client.transact(transaction), of: transaction)
             case .conditionalSet(let key, let value, let revision, let lease):
-                let answer = try await client.set(key, value, ifRevision: revision, lease: lease)
-                return ResultPrinter(style).printed(answer, key: key, expected: revision)
+                let answer = try await client.set(key, value, ifRevision: revision ?? 0, lease: lease)
+                return ResultPrinter(style).printed(answer, key: key, expected: revision ?? 0)
             case .compact(let revision):
                 let (newest, compacted) = try await client.compact(to: revision)
                 return ResultPrinter(style).printed(revision: newest, compacted: compacted)

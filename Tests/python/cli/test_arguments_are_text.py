@@ -58,7 +58,7 @@ def test_no_tool_takes_months_for_minutes(rig, line):
 
 
 @pytest.mark.parametrize("line, status", [
-    (b"append --item a x", 2), (b"if value a = 2", 1), (b"set a 2 --if-absent", 1), (b"if absent a; ping; else; ping", 1), (b"sett a", 64),
+    (b"append --item a x", 2), (b"if value a = 2", 1), (b"set a 2 --if-revision 0", 1), (b"if absent a; ping", 1), (b"sett a", 64),
     (b"set note see #5", 64), (b"set note caf\xe9", 64)])
 def test_a_script_stops_at_a_failure_unless_it_keeps_going(shared, line, status):
     script = b"set a 1\n" + line + b"\ndel a\n"
@@ -73,6 +73,12 @@ def test_a_script_stops_at_a_failure_unless_it_keeps_going(shared, line, status)
 def test_a_missing_key_does_not_stop_a_script(shared):
     script = "get no\nget --raw no\nget no ne\nget no --consistency local\ndel no\nexists no\nif absent no\nping\n"
     assert shared.cli(input=script, status=1).endswith("PONG\n")
+
+
+@pytest.mark.parametrize("line", ["set a 2 --if-absent", "set --if-absent --list a 2", "SET a 2 NX EX 60",
+                                  "if absent a; set a 2; else; ping"])
+def test_an_existing_key_and_an_else_do_not_stop_a_script(shared, line):
+    assert shared.cli(input=f"set a 1\n{line}\nget a\n", status=1).endswith('"1"\n')
 
 
 def test_keeping_going_never_runs_a_line_of_a_value_or_deletes_what_it_could_not_print(shared):

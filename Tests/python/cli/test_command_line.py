@@ -54,7 +54,7 @@ def test_a_value_that_cannot_be_read_whole_is_not_stored(shared):
 
 
 def test_values_are_literal_after_dashes_and_in_scripts(shared):
-    ask(shared, "set", "--", "k", "@value")
+    ask(shared, "set", "k", "@value")
     ask(shared, "append", "k", "--", "-")
     ask(shared, given=b"append k @value\n")
     equal(ask(shared, "get", "k").stdout, b"@value-@value\n")

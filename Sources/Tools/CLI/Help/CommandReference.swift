@@ -70,7 +70,7 @@ extension CommandReference {
     static let impliedPrefix = Option(name: "--prefix", value: nil, meaning: "optional: the argument is always a prefix")
     private static let limit = Option(name: "--limit", value: "N", meaning: "list at most N keys")
 
-    private static let valueSources = "From a shell, put -- before K if V may be - or start with @ or --."
+    private static let valueSources = "From a shell, put -- before K if V may be - or start with --."
     private static let file = Option(name: "--file", value: "PATH", meaning: "in place of V: a file's exact bytes; - for standard input")
 
     /// In the order of the help.

@@ -164,9 +164,8 @@ struct Prompt: Sendable {
 
         var isRefusal: Bool { if case .show(let printed) = self { printed.code != .done } else { false } }
 
-        /// A missing key is an answer, not a failure.
         func hasFailed(with code: ToolExit) -> Bool {
-            if case .ask(let request) = self, request.reportsMissingKeys, code == .noSuchKey { return false }
+            if case .ask(let request) = self, request.answersWithExitCode, code == .noSuchKey { return false }
             return code != .done
         }
     }
