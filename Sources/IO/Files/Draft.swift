@@ -24,11 +24,13 @@ package final class Draft {
         guard File.write(bytes, to: descriptor) else { throw FileError(call: "write", path: path) }
     }
 
-    /// Replaces the file at `path`. With `keptName`, that file gets this name first.
+    /// Replaces the file at `path`. With `keptName`, that file gets this name first, which must be unused.
     package func commit(keepingOldFileAs keptName: String? = nil) throws(FileError) {
         guard fsync(descriptor) == 0 else { throw FileError(call: "fsync", path: path) }
         // With a hard link, `path` never goes missing. Some file systems have none.
-        if let keptName, link(path, keptName) != 0, rename(path, keptName) != 0 { throw FileError(call: "rename", path: keptName) }
+        if let keptName, link(path, keptName) != 0 {
+            guard errno != EEXIST, rename(path, keptName) == 0 else { throw FileError(call: "rename", path: keptName) }
+        }
         guard rename(draftPath, path) == 0 else { throw FileError(call: "rename", path: path) }
         try Folder.sync(Folder.parent(of: path))
     }

@@ -44,7 +44,8 @@ extension Store {
 
     /// Gives the handler the largest folders under a prefix in parts, as fast as the client reads, and ends the call.
     public func folders(_ call: Call, under prefix: Bytes, limit: Int, deliver: @escaping (FolderReport) -> Void) {
-        scan(call, .read(.prefix(prefix))) {
+        // A mirror serves no linearizable reads. Like the size in its status, these sizes are its own, and not etcd's.
+        scan(call, .read(.prefix(prefix)), engine.node.replica.isMirror ? .local : .linearizable) {
             let report = $0.folders(under: prefix, limit: limit)
             return (report, report.rows.reduce(0) { $0 + Self.reportBytes.row + $1.name.count })
         } then: { (report: FolderReport, bytes: Int) in

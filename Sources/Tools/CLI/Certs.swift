@@ -21,8 +21,9 @@ struct CertsArguments: ParsableCommand {
             certificates, so keep it off the members. Any other authority works too, if each member certificate has the member's name as its \
             common name and allows both server and client authentication.
 
-            Members reload these files when they change. To renew a certificate, issue it again and copy it over the old one. \
-            Replacing a key for any other reason, such as a member's with a client's, needs --accept-loss.
+            Members reload these files when they change. To renew a certificate, issue it again and copy it over the old one. A renewal \
+            keeps the old hosts and --cluster, unless you pass --exact. Replacing a key for any other reason, such as a member's with a \
+            client's, needs --accept-loss. So does revoking without ca.crl, because a new list lacks the earlier revocations.
             """)
 
     enum Action: String, Subcommand { case ca, member, client, revoke, show }
@@ -33,6 +34,7 @@ struct CertsArguments: ParsableCommand {
     @Option(help: "Validity in days (default: 3650 for an authority, otherwise 365).") var days: Int?
     @Option(help: ArgumentHelp("Restrict a member certificate to one cluster, when clusters share an authority.", valueName: "NAME"))
     var cluster: String?
+    @Flag(help: "In a renewal, drop the hosts and the --cluster that are not given again.") var exact = false
     @OptionGroup var loss: LossGuard
 }
 
@@ -47,10 +49,9 @@ extension CertsArguments: Tool {
             let lines =
                 switch action {
                 case .ca: try directory.makeAuthority(words.first ?? "swiftwater", days: days ?? 3650)
-                case .member:
-                    try directory.make(words[0], for: .member(hosts: Array(words.dropFirst()), cluster: cluster), days: days ?? 365)
+                case .member: try issueMember(in: directory)
                 case .client: try directory.make(words[0], for: .client, days: days ?? 365)
-                case .revoke: try directory.revoke(words[0])
+                case .revoke: try directory.revoke(words[0], loss)
                 case .show: before.output == .json ? [] : try directory.show(words)
                 }
             guard before.output == .json else { return Printed(lines: lines) }
@@ -59,6 +60,21 @@ extension CertsArguments: Tool {
         } catch {
             return error.printed
         }
+    }
+
+    private func issueMember(in directory: CertificateDirectory) throws(ToolError) -> [String] {
+        let name = words[0]
+        let old = exact ? nil : directory.member(name)
+        var hosts: [String] = []
+        for host in words.dropFirst() + (old?.hosts ?? []) where !hosts.contains(host) { hosts.append(host) }
+        guard !hosts.isEmpty else {
+            throw ToolError(
+                "certs member takes the member's name and at least one host", hint: "try: swiftwater certs --help", code: .usage)
+        }
+        let lines = try directory.make(name, for: .member(hosts: hosts, cluster: cluster ?? old?.cluster), days: days ?? 365)
+        var kept = hosts.filter { !words.dropFirst().contains($0) }
+        if cluster == nil, let oldCluster = old?.cluster { kept.append("--cluster \(oldCluster)") }
+        return kept.isEmpty ? lines : lines + ["Kept from the old certificate: \(kept.joined(separator: ", ")). To drop them, add --exact."]
     }
 
     /// Describes the private key that this command would replace, unless it renews that key's certificate.
@@ -81,10 +97,11 @@ extension CertsArguments: Tool {
         switch action {
         case .ca where words.count > 1, .client where words.count != 1, .revoke where words.count != 1:
             throw refuse("certs \(action.rawValue) takes one name")
-        case .member where words.count < 2: throw refuse("certs member takes the member's name and at least one host")
+        case .member where words.isEmpty: throw refuse("certs member takes the member's name and at least one host")
         case .ca, .member, .client, .revoke, .show: break
         }
         if let cluster, action != .member || !Self.isPlain(cluster) { throw refuse("--cluster takes a plain name, with certs member") }
+        if exact, action != .member { throw refuse("--exact applies only to certs member") }
         guard action != .show else { return }
         for word in words where !Self.isPlain(word) { throw refuse("'\(word)' is not a valid certificate name") }
     }
@@ -137,6 +154,14 @@ struct CertificateDirectory {
         ]
     }
 
+    /// Nil unless the certificate of this name is that member's.
+    func member(_ name: String) -> (hosts: [String], cluster: String?)? {
+        guard let old = (try? CertificateReport.all(in: certificate(name)))?.first?.certificate, old.mayServe, old.name == name,
+            let hosts = try? CertificateReport.hosts(in: certificate(name))
+        else { return nil }
+        return (hosts, old.cluster)
+    }
+
     private func replaced(_ name: String, _ number: Int) -> String { "\(path)/replaced/\(name).\(number).crt" }
 
     /// A renewal leaves the certificates before it valid: they are kept so that they can be revoked.
@@ -146,10 +171,11 @@ struct CertificateDirectory {
         return found
     }
 
-    func revoke(_ name: String) throws(ToolError) -> [String] {
+    func revoke(_ name: String, _ loss: LossGuard) throws(ToolError) -> [String] {
         guard name != "ca", let revoked = try text(certificate(name)) else {
             throw ToolError("member or client certificate not found: \(certificate(name))")
         }
+        try checkRevocations(loss)
         let earlier = try text(revocations)
         guard earlier?.split(separator: "\n").count(where: { $0.hasPrefix("-----BEGIN") }) ?? 1 == 1 else {
             throw ToolError("\(revocations) must contain only this authority's list; combine lists in the members' --crl file instead")
@@ -158,6 +184,14 @@ struct CertificateDirectory {
         return [
             "\(certificate(name)) is revoked, including earlier versions. Copy \(revocations) over each member's --crl file"
         ]
+    }
+
+    /// Every authority is made with a list, so a missing one has been lost.
+    func checkRevocations(_ loss: LossGuard) throws(ToolError) {
+        guard hasAuthority, try text(revocations) == nil else { return }
+        try loss.check(
+            "\(revocations) is missing, and a new list would admit every certificate that was revoked before",
+            remedy: "copy the current list there")
     }
 
     /// Replaces the file once, so that a member that watches it never loads a part of the change.

@@ -26,13 +26,17 @@ struct UpArguments: ParsableCommand {
         help: ArgumentHelp(
             "The first dashboard's port (default: \(UpPlan.httpDistance) above the member's).", valueName: "PORT"))
     var httpBasePort: UInt16?
-    @Option(help: ArgumentHelp("Memory for all members together, such as 3GiB (default: all that is available).", valueName: "SIZE"))
+    @Option(
+        help: ArgumentHelp(
+            "Memory for all members together, such as 3GiB (default: $SWIFTWATER_MEMORY for each, or all that is available).",
+            valueName: "SIZE"))
     var memory: String?
     @Flag(help: "Enable TLS, with certificates generated in the data directory. Stays enabled on later starts.") var tls = false
     @Flag(help: "Enable fault injection (fault.proto) for experiments.")
     var enableFaults = false
     @Flag(help: "Run a cluster for a test: use free ports and a temporary directory, print them as JSON, and end with the parent process.")
     var test = false
+    @OptionGroup var loss: LossGuard
     @Argument(parsing: .postTerminator, help: "A first request, sent once there is a leader: swiftwater up -- set greeting hello")
     var command: [String] = []
 }

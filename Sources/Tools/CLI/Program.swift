@@ -351,8 +351,9 @@ extension UpArguments: Tool {
         var plan = try UpPlan(directory: directory, nodes: nodes, basePort: basePort, httpBasePort: httpBasePort, stored: stored)
         plan.isForTest = test
         plan.enablesFaults = enableFaults
-        if memory != nil || program.environment("SWIFTWATER_MEMORY") == nil { plan.memberMemory = try memoryShare(of: plan.members.count) }
+        plan.memberMemory = try memberMemory(among: plan.members.count, variable: program.environment("SWIFTWATER_MEMORY"))
         plan.usesTLS = tls || !test && plan.certificates.hasAuthority
+        do { if plan.usesTLS, !test { try plan.certificates.checkRevocations(loss) } } catch { return error.printed }
         let isJSON = test || connection.output == .json
         let up = Up(
             plan: plan, server: Program.siblingProgram("swiftwaterd"), request: try request(in: program), style: isJSON ? .json : .plain
@@ -362,16 +363,6 @@ extension UpArguments: Tool {
             _ = writeAll(Printed(line: isJSON ? JSONText.of([("message", line)]).text : line).output)
         }
         return Printed(code: blocking { await up.run() })
-    }
-
-    private func memoryShare(of members: Int) throws(UsageError) -> UInt64 {
-        let least = UInt64(MemoryBudget.leastBytes)
-        guard let memory else { return max(UInt64(MemoryBudget.detected().bytes / members), least) }
-        let total = UInt64(try Sizes.parse(memory, of: "--memory"))
-        guard total / UInt64(members) >= least else {
-            throw UsageError("--memory takes a size like 3GiB, with at least \(Sizes.short(least)) for each member, not '\(memory)'")
-        }
-        return total / UInt64(members)
     }
 
     private func request(in program: Program) throws(UsageError) -> Request? {

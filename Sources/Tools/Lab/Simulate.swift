@@ -102,6 +102,7 @@ extension SimulateArguments: Tool {
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         let format = before.output ?? .text
         if listSabotage { return bugs(format) }
+        do { try checkOutputFiles() } catch { return error.printed }
         return try Simulate(settings: try settings(format), progress: StatusLine.show).run()
     }
 }

@@ -20,6 +20,8 @@ struct SimulateArguments: ParsableCommand {
             The last line is `seed N: ok, trace HASH` or `seed N: FAILED: CHECKER: WHAT, trace HASH`, or `seeds A..B: ok, \
             HASH` when several seeds pass. Exits with 0, or with 1 if a seed fails. A failing run is shrunk for ten seconds; \
             the report lists the remaining faults, the events before the failure, and the command that reproduces it.
+
+            --trace and --history replace only an empty file or one of their own kind, unless you pass --accept-loss.
             """)
 
     @Option(help: ArgumentHelp("Seed to run (default: 1).", valueName: "N")) var seed: UInt64?
@@ -48,6 +50,18 @@ struct SimulateArguments: ParsableCommand {
             "Write client requests and responses to FILE as JSON Lines. With --seeds, only for the failing seed.",
             valueName: "FILE"))
     var history: String?
+    @OptionGroup var loss: LossGuard
+
+    func checkOutputFiles() throws(ToolError) {
+        if let trace { try loss.checkReplacement(of: trace, by: "a trace", isOfKind: Self.beginsTrace) }
+        if let history { try loss.checkReplacement(of: history, by: "a history") { $0.hasPrefix(#"{"process":"#) } }
+    }
+
+    /// A trace begins like `0.001000s -- ` or `0.001000s n1 `.
+    private static func beginsTrace(_ text: String) -> Bool {
+        let shape = text.filter { !$0.isNumber }
+        return text.first?.isNumber == true && (shape.hasPrefix(".s -- ") || shape.hasPrefix(".s n "))
+    }
 
     func settings(_ format: OutputFormat) throws(UsageError) -> SimulateSettings {
         let range = try seedRange()

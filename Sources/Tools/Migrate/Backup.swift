@@ -23,8 +23,8 @@ struct BackupArguments: ParsableCommand {
             reads a stopped member's data directory. If that has lost entries, the command names them and exits with 65, unless you \
             pass --accept-loss.
 
-            FILE may be missing, empty, or an earlier backup of this cluster. After a restore or a rebuild, the earlier cluster's backup \
-            is kept as FILE.CLUSTER-ENTRY. Replacing any other file needs --accept-loss.
+            FILE may be missing, empty, or a backup. That backup is kept as FILE.CLUSTER-ENTRY if it is another cluster's, is newer, or \
+            has keys where the new one has none. Replacing any other file needs --accept-loss.
 
             Use swiftwater restore to create a cluster from a backup, and swiftwater inspect to verify one. Exits with 74 if FILE cannot \
             be written.
@@ -134,7 +134,7 @@ final class BackupTarget: Sendable {
                     let hadOrigin = state.decoder.origin != nil
                     do throws(BackupFault) { try state.decoder.feed(piece.data) } catch { throw Self.damaged(error) }
                     // A refusal need not wait for the whole transfer.
-                    if !hadOrigin, let origin = state.decoder.origin { _ = try file.checkReplacement(by: origin, loss) }
+                    if !hadOrigin, let origin = state.decoder.origin { try file.checkReplacement(by: origin, loss) }
                     try file.append(piece.data.array)
                 } catch {
                     state.problem = error
@@ -189,8 +189,7 @@ struct BackupSummary: Equatable {
         return [
             "\(file ?? "standard output"): \(grouped(UInt64(content.keyCount))) keys, "
                 + "\(ProgressBar.size(bytes))\(took), checksum \(InspectReport.hexadecimal(checksum))",
-            "cluster \(head.cluster) as of entry \(head.index), revision \(content.revision), "
-                + "\(content.sessionCount) sessions",
+            "cluster \(head.cluster) as of entry \(head.index), revision \(content.revision)",
         ]
     }
 

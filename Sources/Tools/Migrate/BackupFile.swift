@@ -38,12 +38,14 @@ final class BackupFile {
     deinit { close(descriptor) }
 
     var isEtcdSnapshot: Bool { BoltFile.begins(start) }
-    var isExport: Bool { start.hasPrefix(ExportFormat.start) }
+    /// Of either format, whole or not. etcd's own database, unlike a snapshot of it, has no checksum at its end.
+    var isBackup: Bool { start.hasPrefix("SWbk") || isEtcdSnapshot && size.map(BackupDecoder.mayHaveSum) == true }
 
     /// Reads only the headers of a file. Nil if Swiftwater did not write it.
     func origin() throws -> BackupOrigin? {
         if isEtcdSnapshot { return try EtcdFile.origin(of: BoltFile(name)) }
         var decoder = BackupDecoder(checking: ())
+        if size.map(BackupDecoder.mayHaveSum) ?? true { decoder.sum = SHA256() }
         try decoder.feed(start)
         while decoder.contentHead == nil, let piece = try nextPiece() { try decoder.feed(piece) }
         // The decoder holds the last bytes back, and those may be all of a small backup.

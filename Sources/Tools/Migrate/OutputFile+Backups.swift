@@ -1,51 +1,67 @@
 import Base
 import CLI
-import Consensus
 import Console
+import Glibc
 import Keyspace
-import Start
 
+/// A backup or an export replaces a file of its own kind. It keeps that file under another name if it does not supersede it.
 extension OutputFile {
-    /// Stops `new` from replacing anything but an empty file or an earlier backup of its own cluster. If the file is the backup of an
-    /// ancestor, returns the name under which to keep it.
-    func checkReplacement(by new: BackupOrigin, _ loss: LossGuard) throws(ToolError) -> String? {
-        guard replacesData else { return nil }
-        let remedy = "choose another file"
-        guard let old = try? BackupFile(name).origin() else {
-            try loss.check("\(name) would be replaced, and is not a readable backup of this cluster", remedy: remedy)
-            return nil
-        }
-        if new.head.cluster != old.head.cluster, new.mayDescend(from: old) { return "\(name).\(old.head.cluster)-\(old.head.index)" }
-        if !new.supersedes(old) {
-            try loss.check("\(name) holds \(old.summary), and would be replaced by \(new.summary)", remedy: remedy)
-        }
-        return nil
+    func checkReplacement(by new: BackupOrigin, _ loss: LossGuard) throws(ToolError) {
+        guard isFile else { return }
+        try loss.checkReplacement(of: name, by: "a backup") { _ in holdsBackup }
     }
 
-    /// Checks again, because another backup may have replaced the file meanwhile. Returns remarks for the user.
+    func checkReplacementByExport(_ loss: LossGuard) throws(ToolError) {
+        guard isFile else { return }
+        try loss.checkReplacement(of: name, by: "an export") { Bytes(utf8: $0).hasPrefix(ExportFormat.start) }
+    }
+
+    /// Checks again, because the file may have been replaced meanwhile. Returns remarks for the user.
     func commit(_ new: BackupOrigin, _ loss: LossGuard) throws(ToolError) -> [String] {
-        let keptName = try checkReplacement(by: new, loss)
-        try commit(keepingOldFileAs: keptName)
-        return keptName.map { ["the backup of the earlier cluster is kept as \($0)"] } ?? []
+        try checkReplacement(by: new, loss)
+        guard replacesData, holdsBackup else { return try commit(keeping: nil) }
+        guard let old = try? BackupFile(name).origin() else {
+            return try commit(keeping: KeptFile(suffix: modificationTime, reason: "is of unknown origin"))
+        }
+        let suffix = "\(old.head.cluster)-\(old.head.index)"
+        return try commit(keeping: new.reasonToKeep(old).map { KeptFile(suffix: suffix, reason: $0) })
+    }
+
+    /// An export names neither its cluster nor its revision, so only an empty one is known to lose something.
+    func commit(exportOf keyCount: Int, _ loss: LossGuard) throws(ToolError) -> [String] {
+        try checkReplacementByExport(loss)
+        guard keyCount == 0, replacesData, !loss.acceptLoss else { return try commit(keeping: nil) }
+        return try commit(keeping: KeptFile(suffix: modificationTime, reason: KeptFile.hasKeys))
+    }
+
+    private var holdsBackup: Bool { (try? BackupFile(name))?.isBackup == true }
+
+    /// Such as 20261224T183000Z.
+    private var modificationTime: String {
+        var status = stat()
+        stat(name, &status)
+        let text = WallTime.text(UInt64(clamping: status.st_mtim.tv_sec) * 1_000)
+        return text.prefix { $0 != "." }.filter { $0 != "-" && $0 != ":" } + "Z"
     }
 }
 
+struct KeptFile {
+    static let hasKeys = "has keys, and the new one has none"
+
+    let suffix: String
+    /// Continues "the previous file".
+    let reason: String
+}
+
 extension BackupOrigin {
-    fileprivate var summary: String {
-        "\(countedKeys(content.keyCount)) of \(head.cluster == 0 ? "etcd" : "cluster \(head.cluster)") at revision \(content.revision)"
-    }
-
-    /// The ID alone does not tell: an old copy of the cluster has it too, and data from etcd has none.
-    fileprivate func supersedes(_ old: BackupOrigin) -> Bool {
-        guard head.cluster == old.head.cluster else { return false }
-        return head.cluster == 0 ? summary == old.summary : content.revision >= old.content.revision
-    }
-
-    /// A backup has no lineage. But a restored or rebuilt cluster continues far beyond its ancestors' logs, and a forced one still lists
-    /// their members. A wrong guess loses nothing, because the old file is kept.
-    fileprivate func mayDescend(from old: BackupOrigin) -> Bool {
-        if RestoredCluster.isRestored(head.index), head.index > old.head.index { return true }
-        guard let configuration = try? Configuration(decoding: content.configuration) else { return false }
-        return configuration[old.head.member] != nil || configuration.removed.contains(old.head.member)
+    /// Nil if this backup supersedes `old`.
+    fileprivate func reasonToKeep(_ old: BackupOrigin) -> String? {
+        if head.cluster != old.head.cluster { return "is another cluster's" }
+        // Data from etcd has no cluster ID.
+        let isSameState = content.revision == old.content.revision && content.keyCount == old.content.keyCount
+        if head.cluster == 0, !isSameState { return "may be another cluster's" }
+        // Changes to users and leases advance only the index.
+        if content.revision < old.content.revision || head.index < old.head.index { return "is newer" }
+        return content.keyCount == 0 && old.content.keyCount > 0 ? KeptFile.hasKeys : nil
     }
 }

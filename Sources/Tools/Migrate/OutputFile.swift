@@ -44,9 +44,25 @@ struct OutputFile: Sendable {
         guard write(bytes, to: descriptor) else { throw ToolError("write", on: name) }
     }
 
-    func commit(keepingOldFileAs keptName: String? = nil) throws(ToolError) {
-        if let draft { return try draft.commit(keepingOldFileAs: keptName) }
-        guard close(descriptor) == 0 else { throw ToolError("write", on: name) }
+    /// Returns remarks for the user.
+    func commit(keeping old: KeptFile?) throws(ToolError) -> [String] {
+        guard let draft else {
+            guard close(descriptor) == 0 else { throw ToolError("write", on: name) }
+            return []
+        }
+        guard let old else {
+            try draft.commit()
+            return []
+        }
+        var keptName = "\(draft.path).\(old.suffix)"
+        var number = 1
+        var status = stat()
+        while lstat(keptName, &status) == 0 {
+            number += 1
+            keptName = "\(draft.path).\(old.suffix)-\(number)"
+        }
+        try draft.commit(keepingOldFileAs: keptName)
+        return ["the previous file \(old.reason), so it is kept as \(keptName)"]
     }
 
     /// Does nothing after `commit`.

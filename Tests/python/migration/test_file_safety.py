@@ -17,7 +17,8 @@ from migration_rig import Etcd, Server
 from rig import ROOT, Rig, free_ports
 
 # Each ends with the option that takes the output file.
-FILE_WRITERS = ["backup", "backup --allow-stale", "backup --from {stopped}", "etcd-snapshot {backup}", "export --file"]
+BACKUP_WRITERS = ["backup", "backup --allow-stale", "backup --from {stopped}", "etcd-snapshot {backup}"]
+FILE_WRITERS = [*BACKUP_WRITERS, "export --file"]
 ALL_WRITERS = [*(f"{line} out" for line in FILE_WRITERS), "certs ca --dir .", "restore {backup} --data-dir out",
                "restore {backup} --data-dir .", "import --from-etcd {snapshot} --data-dir out"]
 
@@ -111,22 +112,88 @@ def test_only_an_empty_file_or_an_earlier_result_is_replaced(scene, tmp_path, li
         assert [(tmp_path / name).stat().st_mode & 0o777 for name in ("out", "ca.key")] == [0o600] * 2
 
 
-def test_an_empty_store_replaces_no_backup_or_export(scene, rig, tmp_path):
-    empty = Server(rig).start()
-    empty.tool("backup", tmp_path / "empty")
-    for line in FILE_WRITERS:
-        scene.run(f"{line} out --accept-loss", tmp_path)
-        for other in ["export --file"] if "export" in line else ["backup", "etcd-snapshot empty"]:
-            assert_refuses(scene, f"{other} out", tmp_path, 2, "emptied" if "export" in line else "holds 11 keys", empty)
-    scene.run("export --file out --accept-loss", tmp_path, store=empty)
-    assert contents(tmp_path)["out"] == b""
+def assert_keeps(scene, line, folder, reason, store=None):
+    """The first run keeps `out` under a new name, and the second keeps nothing."""
+    before = contents(folder)
+    said = scene.run(f"{line} out", folder, store=store)
+    scene.run(f"{line} out", folder, store=store)
+    after = contents(folder)
+    [kept] = after.keys() - before.keys()
+    assert reason in said and kept in said and after[kept] == before["out"] != after["out"]
+    assert all(after[name] == before[name] for name in before if name != "out")
 
 
-def test_an_older_state_replaces_no_backup(scene, tmp_path):
-    scene.store.ask("Put", key=b"key-00", value=b"later")
-    scene.run("backup out", tmp_path)
-    for line in "backup --from {stopped}", "etcd-snapshot {backup}":
-        assert_refuses(scene, f"{line} out", tmp_path, 2, "holds 11 keys")
+@pytest.fixture(scope="module")
+def emptied(scene):
+    """Another cluster, whose only key was deleted. `full` is its backup from before, and `empty` its directory from after."""
+    store = Server(scene.rig).start()
+    scene.paths["full"] = scene.rig.directory / "full"
+    store.ask("Put", key=b"password", value=b"PASTED-BY-MISTAKE")
+    store.tool("backup", scene.paths["full"])
+    # The session remembers the answer to this deletion, which has the value.
+    store.tool("del", "password")
+    store.stop()
+    scene.paths["empty"] = shutil.copytree(store.data, scene.rig.directory / "empty")
+    return store.start()
+
+
+def from_emptied(line):
+    return line.replace("{stopped}", "{empty}").replace("{backup}", "{empty}")
+
+
+def test_a_backup_of_no_keys_or_of_another_cluster_keeps_the_old_one(scene, emptied, tmp_path):
+    for line in map(from_emptied, BACKUP_WRITERS):
+        for old, reason in ("full", "has keys"), ("backup", "another cluster's"), ("snapshot", "another cluster's"):
+            shutil.copy(scene.paths[old], tmp_path / "out")
+            assert_keeps(scene, line, tmp_path, reason, emptied)
+
+
+def test_an_export_of_no_keys_keeps_the_old_one(scene, emptied, tmp_path):
+    for prefix in "key-0", "key-1":
+        scene.run(f"export {prefix} --file out", tmp_path)
+        os.utime(tmp_path / "out", (0, 0))
+        assert_keeps(scene, "export --file", tmp_path, "has keys", emptied)
+    scene.run("export --file out", tmp_path)
+    scene.run("export --accept-loss --file out", tmp_path, store=emptied)
+    assert sorted(os.listdir(tmp_path)) == ["out", "out.19700101T000000Z", "out.19700101T000000Z-2"]
+
+
+def test_an_older_state_keeps_the_newer_backup_and_a_newer_one_keeps_nothing(scene, tmp_path):
+    for line in "backup --from {stopped}", "etcd-snapshot {backup}", "backup --from {stopped} --accept-loss":
+        scene.store.ask("Put", key=b"key-00", value=b"later")
+        assert "kept" not in scene.run("backup out", tmp_path)
+        assert_keeps(scene, line, tmp_path, "is newer")
+
+
+def test_a_snapshot_that_etcd_saved_is_kept_and_its_database_is_refused(scene, rig, tmp_path):
+    etcd = Etcd(rig).start()
+    shutil.copy(etcd.save(), tmp_path / "out")
+    assert_keeps(scene, "backup", tmp_path, "unknown origin")
+    shutil.copy(etcd.data / "member/snap/db", tmp_path / "out")
+    assert_refuses(scene, "backup out", tmp_path, 2, "is not a backup")
+
+
+@pytest.mark.parametrize("line", BACKUP_WRITERS)
+def test_a_backup_holds_no_deleted_value(scene, emptied, tmp_path, line):
+    scene.run(f"{from_emptied(line)} out", tmp_path, store=emptied)
+    assert b"PASTED-BY-MISTAKE" not in contents(tmp_path)["out"]
+    assert "0 keys" in scene.run("restore out --data-dir restored", tmp_path)
+
+
+@pytest.mark.parametrize("option", ["--trace", "--history"])
+def test_simulate_replaces_only_a_file_of_its_own_kind(scene, tmp_path, option):
+    line = f"simulate --members 1 --faults none --duration 200ms {option} out"
+    shutil.copy(scene.paths["backup"], tmp_path / "out")
+    assert_refuses(scene, line, tmp_path, 2, "out would be replaced")
+    scene.run(f"{line} --accept-loss", tmp_path)
+    assert contents(tmp_path)["out"]
+    scene.run(line, tmp_path)
+
+
+@pytest.mark.parametrize("name", ["report.md", "report.html"])
+def test_the_lab_replaces_no_other_report(scene, tmp_path, name):
+    (tmp_path / name).write_text("precious")
+    assert_refuses(scene, "lab report --out .", tmp_path, 2, f"{name} would be replaced")
 
 
 @pytest.mark.main_path
@@ -146,6 +213,20 @@ def test_backups_go_on_after_a_recovery_and_keep_the_ancestors(scene, rig, tmp_p
     assert inspected(rig, file)["cluster_id"] != inspected(rig, kept)["cluster_id"]
 
 
+def run_nightly_job(rig, store, folder):
+    env = {"PATH": f"{rig.binaries}:{os.environ['PATH']}", "SWIFTWATER_ENDPOINTS": store.endpoint, "KEEP": 1,
+           "PROOF_PORT": free_ports(1)[0]}
+    return rig.run("bash", ROOT / "packaging/debian/backup", folder, env=env, status=0).stdout
+
+
+def test_the_nightly_job_keeps_the_last_backup_with_keys(scene, emptied, rig, tmp_path):
+    for year in 2001, 2002:
+        shutil.copy(scene.paths["full"], tmp_path / f"swiftwater-{year}.backup")
+    emptied.tool("backup", tmp_path / "swiftwater-2003.backup")
+    assert "swiftwater-2002.backup stays" in run_nightly_job(rig, emptied, tmp_path)
+    assert sorted(os.listdir(tmp_path))[:-1] == ["swiftwater-2002.backup"]
+
+
 def test_the_nightly_job_keeps_the_last_backup_of_each_earlier_cluster(scene, rig, tmp_path):
     wiped = Server(rig).start()
     for year, store in enumerate([scene.store, scene.store, wiped, scene.store, wiped], 2001):
@@ -153,9 +234,7 @@ def test_the_nightly_job_keeps_the_last_backup_of_each_earlier_cluster(scene, ri
     # The same cluster on disks that were rolled back.
     scene.run("backup swiftwater-2006.backup --from {stopped}", tmp_path)
     (tmp_path / f".work-{os.uname().nodename}/data").mkdir(parents=True)
-    env = {"PATH": f"{rig.binaries}:{os.environ['PATH']}", "SWIFTWATER_ENDPOINTS": wiped.endpoint, "KEEP": 1,
-           "PROOF_PORT": free_ports(1)[0]}
-    said = rig.run("bash", ROOT / "packaging/debian/backup", tmp_path, env=env, status=0).stdout
+    said = run_nightly_job(rig, wiped, tmp_path)
     assert sorted(os.listdir(tmp_path))[:-1] == ["swiftwater-2004.backup", "swiftwater-2006.backup"]
     assert "swiftwater-2004.backup stays" in said
 
@@ -227,3 +306,27 @@ def test_certs_replaces_a_key_only_to_renew_its_certificate(scene, tmp_path):
             (tmp_path / "ca.crt").unlink()
         assert_refuses(scene, f"certs {line} --dir .", tmp_path, 2, ".key would be replaced")
         scene.run(f"certs {line} --dir . --accept-loss", tmp_path)
+
+
+def test_a_lost_revocation_list_is_begun_anew_only_if_the_loss_is_accepted(scene, tmp_path):
+    for line in "ca", "client ann":
+        scene.run(f"certs {line}", tmp_path)
+    (tmp_path / "certs/ca.crl").unlink()
+    for line in "certs revoke ann", f"up --data-dir . --base-port {free_ports(1)[0]}":
+        assert_refuses(scene, line, tmp_path, 2, "ca.crl is missing")
+    scene.run("certs revoke ann --accept-loss", tmp_path)
+    scene.run("certs revoke ann", tmp_path)
+
+
+def test_a_renewal_keeps_the_hosts_and_the_cluster_unless_told_otherwise(scene, tmp_path):
+    def issue(words):
+        [certificate] = json.loads(scene.run(f"-w json certs member n1 {words}", tmp_path))["certificates"]
+        return sorted(name.split(":", 1)[1] for name in certificate["hosts"].split(", "))
+
+    scene.run("certs ca", tmp_path)
+    scene.run("certs member n1", tmp_path, 64)
+    hosts = ["*.a.test", "0:0:0:0:0:0:0:1", "10.0.0.1"]
+    assert issue("10.0.0.1 ::1 *.a.test --cluster prod") == issue("") == issue("::1") == [*hosts, "swiftwater://prod"]
+    assert issue("b.test --cluster test") == [*hosts, "b.test", "swiftwater://test"]
+    assert "*.a.test, --cluster test" in scene.run("certs member n1 b.test", tmp_path)
+    assert issue("c.test --exact") == ["c.test"]

@@ -11,14 +11,15 @@ from rig import Process, free_ports, kill_family
 class Up(Process):
     """Its members have the default election timeout and number of I/O threads: `up` passes on no settings."""
 
-    def __init__(self, rig, nodes=3, faults=True, port=None):
+    def __init__(self, rig, nodes=3, faults=True, port=None, words=(), **options):
         port = port or free_ports(2 * nodes)[0]
         self.directory = rig.directory / f"up-{port}"
         self.names = [f"n{i + 1}" for i in range(nodes)]
         self.endpoints = [f"127.0.0.1:{port + i}" for i in range(nodes)]
         self.http = [f"127.0.0.1:{port + nodes + i}" for i in range(nodes)]
         super().__init__(rig, self.directory.name, rig.binaries / "swiftwater", "up", "--nodes", nodes, "--data-dir", self.directory,
-                         "--base-port", port, "--http-base-port", port + nodes, *(["--enable-faults"] if faults else []))
+                         "--base-port", port, "--http-base-port", port + nodes, *(["--enable-faults"] if faults else []), *words,
+                         **options)
         rig.callback(self.kill_orphans)
 
     def start(self):

@@ -21,6 +21,7 @@ struct LabReportArguments: ParsableCommand {
             """)
 
     @Option(help: ArgumentHelp("Directory for the report; created if missing.", valueName: "DIR")) var out = "swiftwater-lab-report"
+    @OptionGroup var loss: LossGuard
 }
 
 extension LabReportArguments: Tool {
@@ -32,6 +33,8 @@ extension LabReportArguments: Tool {
         do throws(ToolError) {
             // First, so that nobody waits for a report that cannot be kept.
             try Self.prepare(out)
+            try loss.checkReplacement(of: "\(out)/report.md", by: "a lab report") { $0.contains("members did under faults") }
+            try loss.checkReplacement(of: "\(out)/report.html", by: "a lab report") { $0.contains("<title>Swiftwater: ") }
             let report = try run(LabRig(server: Program.siblingProgram("swiftwaterd")))
             try writeSmallFile("\(out)/report.md", report.markdown)
             try writeSmallFile("\(out)/report.html", report.html)

@@ -22,12 +22,14 @@ struct ExportArguments: ParsableCommand {
             Load the result with swiftwater import --file. To preserve revisions, leases, users and roles, use swiftwater backup \
             instead. Progress and the summary go to standard error. An incomplete export exits with a non-zero status.
 
-            --file replaces only an empty file or an earlier export, and never with an export of no keys, unless you pass --accept-loss.
+            --file replaces an empty file or an earlier export. If no key matches, that export is kept as FILE.TIME. With --accept-loss, \
+            any file is replaced, and none is kept.
             """)
 
     @Argument(help: "Export only the keys that start with this prefix.") var prefix: String?
     @Option(help: ArgumentHelp("Output file, replaced only on success; - for standard output.", valueName: "FILE")) var file = "-"
     @Option(help: ArgumentHelp("Export an earlier revision.", valueName: "REVISION")) var at: UInt64?
+    @Option(help: ArgumentHelp("Read consistency: linearizable, lease or local.", valueName: "C")) var consistency = "linearizable"
     /// Accepted for etcdctl users; the argument is always a prefix.
     @Flag(name: .customLong("prefix"), help: .hidden) var isPrefix = false
     @OptionGroup var loss: LossGuard
@@ -37,15 +39,13 @@ extension ExportArguments: Tool {
     static let showsActivity = true
 
     func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
-        let request = Wire.RangeRequest(.prefix(Bytes(utf8: prefix ?? "")), .values, at: at ?? 0, .linearizable)
+        let request = Wire.RangeRequest(.prefix(Bytes(utf8: prefix ?? "")), .values, at: at ?? 0, try Wire.Consistency(named: consistency))
         let runner = Runner(client: try program.client(connection), style: connection.output == .json ? .json : .plain, write: writeAll)
         defer { blocking { await runner.client.close() } }
         do throws(ToolError) {
             let target = try OutputFile(file)
             defer { target.discard() }
-            if target.replacesData, (try? BackupFile(file))?.isExport != true {
-                try loss.check("\(file) would be replaced, and is not an export", remedy: "choose another file")
-            }
+            try target.checkReplacementByExport(loss)
             return blocking { [loss] in await runner.export(request, to: target, loss) }
         } catch {
             return error.printed
@@ -67,7 +67,7 @@ extension Runner {
         let revision: UInt64
         do throws(ClientError) {
             let showsProgress = StatusLine.isVisible && !target.isTerminal
-            let total = showsProgress ? try await client.count(of: request.keys, at: request.revision) : 0
+            let total = showsProgress ? try await client.count(of: request.keys, at: request.revision, consistency: request.consistency) : 0
             revision = try await client.eachEntry(request) { entries in
                 let lines = ExportFormat.lines(entries)
                 return state.withLock { state in
@@ -87,16 +87,10 @@ extension Runner {
         }
         let (keys, bytes, failure) = state.withLock { $0 }
         if let failure { return target.isClosedPipe ? Printed(code: failure.code) : failure.printed }
-        do throws(ToolError) {
-            if keys == 0, target.replacesData {
-                try loss.check("no key matches, so \(target.name) would be emptied", remedy: "check the prefix and the endpoints")
-            }
-            try target.commit()
-        } catch {
-            return error.printed
-        }
-        let json = JSONText.of([("keys", keys), ("bytes", bytes), ("revision", revision)]).text
+        let remarks: [String]
+        do { remarks = try target.commit(exportOf: keys, loss) } catch { return error.printed }
+        let json = JSONText.of([("keys", keys), ("bytes", bytes), ("revision", revision), ("warnings", remarks)]).text
         let text = "exported \(countedKeys(keys)) (\(ProgressBar.size(bytes))) at revision \(revision)"
-        return Printed(errors: (style == .json ? json : text) + "\n")
+        return Printed(errors: (style == .json ? [json] : [text] + remarks).map { $0 + "\n" }.joined())
     }
 }
