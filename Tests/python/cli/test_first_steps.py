@@ -54,7 +54,7 @@ def test_the_readmes_tour_the_tutorial_and_the_lab_run_one_after_another_as_type
         """
 
     def terminal(script):
-        environment = {"PATH": f"{rig.binaries}:{os.environ['PATH']}"}
+        environment = {"PATH": f"{rig.binaries}:{os.environ['PATH']}", "TMPDIR": rig.directory}
         return rig.spawn("terminal", *inside, "bash", "-ec", patience + script, env=environment)
 
     def start_cluster(script):
@@ -82,9 +82,11 @@ def test_the_readmes_tour_the_tutorial_and_the_lab_run_one_after_another_as_type
         return printed
 
     start_cluster("swiftwater up")
-    tour = follow((ROOT / "README.md").read_text().split("## A short tour")[1].split("\n## ")[0])
-    assert "degraded: " in tour and "n4=127.0.0.1:7404 (learner)" in tour and "promote n4" in tour
-    assert "n5" in follow(page("start/tutorial"))
+    for run in 1, 2:
+        tour = follow((ROOT / "README.md").read_text().split("## A short tour")[1].split("\n## ")[0])
+        assert "degraded: " in tour and "n4=127.0.0.1:7404 (learner)" in tour and tour.count("promote n4") == run
+    for text in page("start/tutorial"), page("start/tutorial").split("## Grow the cluster")[1]:
+        assert "n5" in follow(text)
     equal([member["name"] for member in json.loads(ask("members", "--output", "json"))["members"]], ["n1", "n2", "n3"])
     start, faults = blocks(page("use/laboratory"), "sh")[:2]
     start_cluster(start)
@@ -99,6 +101,13 @@ def test_up_divides_the_memory_among_its_members(rig, ask):
         return [int(re.search(r"^swiftwater_memory_budget_bytes (\d+)", page, re.M)[1]) for page in pages]
     equal(budgets(3), [budgets(1)[0] // 3] * 3)
     ask("up", "--memory", "100MiB", code=64)
+
+
+@pytest.mark.parametrize("words, mebibytes", [([], 256), (["--memory", "256MiB"], 128)])
+def test_up_gives_each_member_the_memory_of_the_variable_unless_it_has_the_option(rig, words, mebibytes):
+    up = Up(rig, 2, faults=False, words=words, env={"SWIFTWATER_MEMORY": "256MiB"}).start()
+    for endpoint in up.endpoints:
+        assert f"swiftwater_memory_budget_bytes {mebibytes << 20}\n" in httpx.get(f"http://{endpoint}/metrics", timeout=60).text
 
 
 def test_another_cluster_on_the_next_port_gets_no_write(rig, inside, ask):
