@@ -122,6 +122,17 @@ final class ConnectionTableTests {
         #expect(table.count == 0 && Ledger.Account.allCases.filter { table.ledger.used($0) != 0 } == [.pinnedConnections, .watchers])
     }
 
+    @Test("closes a connection that has stopped reading before a larger one that reads slowly")
+    func stalled() {
+        let seats = ["reading", "stopped", "new"].map { connect($0) }
+        seats[0].hold(outbound: 200_000, at: now)
+        seats[1].hold(outbound: 100_000, at: now)
+        now = now + .seconds(2)
+        seats[0].readAt = now
+        seats[2].hold(outbound: 50_000, at: now)
+        #expect(evicted == ["stopped"])
+    }
+
     @Test("lets bytes exceed their limit by a 32nd and no more")
     func slack() {
         let seat = connect("reader")

@@ -11,7 +11,8 @@ struct ChangesTests {
         var looked = 0
         space.forEachChange(after: &cursor) { key, position in
             looked += 1
-            if let change = space.change(at: position, withBefore: withBefore) {
+            if var change = space.change(at: position, withBefore: withBefore) {
+                _ = change.rebuild()
                 #expect(change.key == Bytes(copying: key))
                 changes.append(change)
             }
@@ -98,6 +99,7 @@ struct ChangesTests {
                 var found: [KeyChange] = []
                 store.space.forEachChange(of: key, after: revision, withBefore: true) {
                     found.append($0)
+                    _ = found[found.count - 1].rebuild()
                     return true
                 }
                 #expect(found == expected)

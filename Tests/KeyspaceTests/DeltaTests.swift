@@ -151,12 +151,15 @@ extension SplitMix64 {
             for revision in earliest + 1...store.space.revision {
                 var reader = RevisionReader(store.space.freeze(revision: revision), of: .prefix(""), in: store.space)
                 reader.read(withBefore: true) { [past = store.past] in
-                    guard let change = $0 else { return true }
+                    guard var change = $0 else { return true }
+                    _ = change.rebuild()
                     #expect(change.before == past[revision - 1]?.first { $0.key == change.key })
                     return true
                 }
             }
             store.space.forEachChange(of: "b", after: earliest, withBefore: true) { [past = store.past] change in
+                var change = change
+                _ = change.rebuild()
                 #expect(change.now == past[change.revision]?.first { $0.key == "b" })
                 #expect(change.before == past[change.revision - 1]?.first { $0.key == "b" })
                 return true

@@ -12,7 +12,7 @@ struct FrozenPricesTests {
             [Keyspace.bytesPerWork, Keyspace.copiedBytesPerWork, KeyRange.workPerDeleted, UserRights.workPerLeap] == [512, 128, 20, 10])
         #expect([Condition.pastCost, Condition.costCeiling, RangeQuery.pastCost, RangeQuery.mostLookedAt] == [1_000, 100_000, 500, 4_000])
         #expect([Outcome.keysCeiling, Outcome.resultCeiling, Outcome.longResultCeiling] == [10_000, 16_777_216, 67_108_864])
-        #expect([KeyRange.mostDeleted, KeyspaceContents.mostTombstonesPassed, LongEntry.allowance] == [50_000, 500_000, 1_073_741_824])
+        #expect([KeyRange.mostDeleted, LongEntry.allowance] == [50_000, 1_073_741_824])
         #expect([Lookups.most, Lookups.mostWork] == [20_000, 100_000])
     }
 

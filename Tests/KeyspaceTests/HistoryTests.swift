@@ -48,7 +48,8 @@ import Testing
                 #expect(found == past[revision], "revision \(revision)", sourceLocation: sourceLocation)
                 for entry in past[revision] ?? [] where entry.version % 3 == 0 {
                     #expect(
-                        space.contents.record(for: entry.key, at: revision).map { KeyEntry($0) } == entry, sourceLocation: sourceLocation)
+                        space.contents.pastRecord(for: entry.key, at: revision).map { KeyEntry($0.rebuilt()) } == entry,
+                        sourceLocation: sourceLocation)
                 }
             }
         }
@@ -56,8 +57,8 @@ import Testing
 
     static func all(_ contents: KeyspaceContents, at revision: UInt64) -> [KeyEntry] {
         var entries: [KeyEntry] = []
-        contents.forEach(after: nil, at: revision) { now in
-            let then = contents.record(at: revision, now)
+        contents.forEach(after: nil, at: revision, deletedAfter: revision) { now in
+            let then = contents.pastRecord(at: revision, now)?.rebuilt()
             if let then { entries.append(KeyEntry(then)) }
             return true
         }
@@ -124,23 +125,55 @@ import Testing
         store.expectPast()
     }
 
-    @Test("A transaction that would pass the same compacted tombstones again and again frees them first", arguments: [10, 90])
-    func passesTombstones(scans: Int) throws {
+    @Test("A read passes no key that was deleted before its revision, and an entry is charged for those that are not compacted")
+    func passesTombstones() throws {
         var store = try Remembering(seed: 1)
-        let keys = (0..<6_000).map { Bytes("k\($0)".utf8) }
+        let keys = (10_000..<16_000).map { Bytes("k\($0)".utf8) }
         try store.run(.transaction(Transaction(keys.map { .set(key: $0, value: .data("v")) })))
-        try store.run(.transaction(Transaction(keys.map { .delete(key: $0) })))
+        try store.run(.transaction(Transaction(keys.dropLast(2).map { .delete(key: $0) })))
         let revision = store.space.revision
-        store.space.contents.history.compact(to: revision)
-        try store.run(.single(.set(key: "a", value: .data("v"))))
+        try store.run(.single(.delete(key: keys[5_998])))
         let scan = Operation.past(revision, .keys(prefix: "k", startAfter: "", limit: 1))
-        let command = Command.transaction(Transaction(Array(repeating: scan, count: scans) + [.delete(key: "a")]))
-        let entry = Entry(
-            term: 1, index: store.space.appliedIndex.next, kind: .command, timeMs: 0, version: Command.conditionalVersion,
-            data: Command.fold(command.encode(), awaited: 0))
-        _ = try store.space.apply(entry, wantsResult: true)
-        let left = store.space.contents.history.deleted.count
-        #expect(left == (scans == 90 ? 1 : 6_001))
+        let range = Operation.range(RangeQuery(.prefix("k"), at: revision, limit: 1, .keysAlone))
+        for command in [Command.single(scan), .single(range), .transaction([scan, range])] {
+            var work = 0
+            let outcome = store.space.read(command, work: &work)
+            #expect(outcome.size > 0 && !outcome.isOverCeiling && work < 2_000)
+        }
+        #expect(store.space.read(.single(scan)).result == .single(.keys([keys[5_998]])))
+
+        func logged() throws -> Outcome {
+            let command = Command.transaction(Transaction(Array(repeating: scan, count: 20) + [.delete(key: "a")]))
+            let entry = Entry(
+                term: 1, index: store.space.appliedIndex.next, kind: .command, timeMs: 0, version: Command.conditionalVersion,
+                data: Command.fold(command.encode(), awaited: 0))
+            return try store.space.apply(entry, wantsResult: true)
+        }
+        #expect(try logged().isOverCeiling)
+        store.space.contents.history.compact(to: revision)
+        #expect(try !logged().isOverCeiling)
+    }
+
+    @Test("A map finds the records that changed after a revision, through insertions and removals", arguments: 1...3 as ClosedRange<UInt64>)
+    func recentRecords(seed: UInt64) {
+        var random = SplitMix64(seed: seed)
+        var map = OrderedMap()
+        for revision in 1...20_000 as ClosedRange<UInt64> {
+            let key = randomKey(&random, among: 9_000)
+            if random.next(below: 20_000) < revision / 2 + 2_000 {
+                map.remove(key)
+            } else {
+                map.update(key) { _ in Record(tombstone: key, revision: revision, last: 0) }
+            }
+            guard revision % 500 == 0 else { continue }
+            let after = revision - random.next(below: 400)
+            var found: [Bytes] = []
+            map.forEach(after: key, modifiedAfter: after) {
+                found.append($0.key)
+                return true
+            }
+            #expect(found == map.all.filter { $0.key > key && $0.modified > after }.map(\.key))
+        }
     }
 
     @Test("What is younger than a second stays beyond the limit: watchers are about to hear of it")
@@ -225,7 +258,7 @@ import Testing
                 Entry(term: 1, index: store.appliedIndex.next, kind: .command, timeMs: 0, data: command.encode()), wantsResult: false)
         }
         for revision in stride(from: UInt64(2), through: 10_001, by: 97) {
-            #expect(store.contents.record(for: "hot", at: revision)?.value == .data(Bytes(utf8: "\(revision - 2)")))
+            #expect(store.contents.pastRecord(for: "hot", at: revision)?.entry.value == .data(Bytes(utf8: "\(revision - 2)")))
         }
     }
 }

@@ -132,7 +132,7 @@ extension Keyspace {
         let (before, space, last) = (store.frozen(), store.space, store.revision)
         _ = try store.apply(store.long(.single(.deleteRange(.prefix("k"), wantsBefore: false))), wantsResult: false)
         #expect(store.count == 0 && store.space.historyBytes <= space.storeBytes)
-        let (old, past) = (before.contents.map.record(for: "k7"), store.contents.record(for: "k7", at: last))
+        let (old, past) = (before.contents.map.record(for: "k7"), store.contents.pastRecord(for: "k7", at: last)?.record)
         #expect(try #require(old).cell.sharesMemory(with: #require(past).cell))
         let reloaded = try store.reloaded()
         #expect(reloaded.present == store.present && reloaded.space == store.space)

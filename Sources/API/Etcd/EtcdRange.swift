@@ -12,6 +12,7 @@ struct EtcdRangeMessage: MessageSource {
     let count: Int
     private var head: Bytes?
     private let found: FoundRange
+    private var taken = 0
 
     init(_ found: FoundRange, _ header: Wire.Etcd.Header, _ codec: Wire.Codec) {
         let head = codec.encodeEtcdRange([], count: found.page.count, hasMore: found.page.hasMore, header)
@@ -20,7 +21,7 @@ struct EtcdRangeMessage: MessageSource {
         self.found = found
     }
 
-    mutating func next() -> Bytes { head.take() ?? Wire.Etcd.encodeRangePart(found.takeNext(Self.pieceBytes)) }
+    mutating func next() -> Bytes { head.take() ?? Wire.Etcd.encodeRangePart(found.next(Self.pieceBytes, after: &taken)) }
 }
 
 extension Call {

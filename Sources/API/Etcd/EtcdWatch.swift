@@ -65,7 +65,7 @@ final class EtcdWatch: WatchListener {
         guard stream.output.hasRoom(forBytes: shared.changeBytes), store.watches.bytesCopied < store.ledger.limit(.outbound) / 8 else {
             return false
         }
-        let isAdmitted = store.watches.pacer.admits(shared.changeBytes, on: call)
+        let isAdmitted = store.pacer.admits(shared.changeBytes, on: call)
         if !isAdmitted { stream.isPaced = true }
         return isAdmitted
     }

@@ -17,7 +17,7 @@ final class EtcdWatchStream {
     let needsLeader: Bool
     private(set) var watches: [Int64: EtcdWatch] = [:]
     var state = WatchStream()
-    /// The `EventPacer` has held back one of its events.
+    /// The `ResponsePacer` has held back one of its events.
     var isPaced = false
     /// See `WatchOptions.stream`.
     private let number: UInt64
@@ -138,13 +138,13 @@ final class EtcdWatchStream {
         isScheduled = true
         let later = { [self] in call.postpone(step) }
         if !exchange.hasRoom { return exchange.whenRoom(later) }
-        if isPaced { store.watches.pacer.wait(for: call, then: later) } else { later() }
+        if isPaced { store.pacer.wait(for: call, then: later) } else { later() }
     }
 
     private func step() {
         isScheduled = false
         guard !call.isClosed else { return }
-        isPaced = !output.backlog.isEmpty && !store.watches.pacer.admitsPart(on: call)
+        isPaced = !output.backlog.isEmpty && !store.pacer.admitsPart(on: call)
         if exchange.hasRoom, !isPaced {
             do { try output.step(call.codec) } catch { return call.fail(error) }
         }

@@ -35,13 +35,15 @@ enum EvictionOrder {
     /// Within a rank, the largest holder goes first.
     static func forBytes(_ account: Ledger.Account, _ seats: [Seat], at now: Instant) -> [Seat] {
         seats.filter { $0.state != .evicted && $0.held(account).bytes > 0 }
-            .map { (key: (Rank(of: $0, holding: $0.held(account), at: now), -$0.held(account).bytes), seat: $0) }
+            .map { (key: (Rank(of: $0, in: account, at: now), -$0.held(account).bytes), seat: $0) }
             .sorted { $0.key < $1.key }.map(\.seat)
     }
 
     /// By size alone, many small squatters would make one large request or response pay.
     private enum Rank: Comparable {
         case stranger
+        /// It has read nothing of its responses for over a second.
+        case stalled
         /// It has held more than a few bytes for over a second.
         case slow
         case ordinary
@@ -49,7 +51,8 @@ enum EvictionOrder {
         case pinned
         case peer
 
-        init(of seat: Seat, holding held: Seat.Held, at now: Instant) {
+        init(of seat: Seat, in account: Ledger.Account, at now: Instant) {
+            let held = seat.held(account)
             let holdsMuch = held.bytes > Seat.fewBytes
             if seat.peer != nil {
                 self = .peer
@@ -57,8 +60,10 @@ enum EvictionOrder {
                 self = .pinned
             } else if seat.isStranger {
                 self = .stranger
+            } else if holdsMuch, now > held.since + .seconds(1) {
+                self = account == .outbound && now > seat.readAt + .seconds(1) ? .stalled : .slow
             } else {
-                self = holdsMuch && now > held.since + .seconds(1) ? .slow : .ordinary
+                self = .ordinary
             }
         }
     }

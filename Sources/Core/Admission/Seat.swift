@@ -32,6 +32,8 @@ public final class Seat {
     public let flow: Flow
     /// When the client last sent anything.
     public var heardAt: Instant
+    /// When the client last took any bytes of a response.
+    public var readAt = Instant.zero
     /// The client speaks TLS and has shown neither a certificate nor a token.
     public var isStranger = false
     /// Set it to hand the connection over to another protocol. Nil once the seat is left.

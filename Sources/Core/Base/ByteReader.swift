@@ -87,6 +87,12 @@ public struct ByteReader {
         return try read(count: Int(length))
     }
 
+    @inlinable
+    public mutating func skip(count: Int) throws(Failure) {
+        guard count >= 0, remaining >= count else { throw .truncated(at: position) }
+        position += count
+    }
+
     /// Passes over a value of an unknown field.
     @inlinable
     public mutating func skip(_ type: WireType) throws(Failure) {

@@ -32,15 +32,16 @@ public struct FrozenKeyspace: Sendable {
         return scan.nextKeys(in: contents, maxKeys: maxKeys, maxBytes: maxBytes, &budget)
     }
 
-    /// The same with all that is known of each key. `withValues`: whether values count towards `maxBytes`.
+    /// The same with all that is known of each key. `withValues`: whether values count towards `maxBytes`. Old values are
+    /// not rebuilt.
     public func entries(
         _ scan: inout KeyScan, withValues: Bool = true, maxKeys: Int, maxBytes: Int, maxLooked: Int = .max
     ) -> [KeyEntry] {
         var budget = maxLooked
         var entries: [KeyEntry] = []
-        scan.next(in: contents, maxKeys: maxKeys, maxBytes: maxBytes, &budget) { record in
-            entries.append(KeyEntry(record))
-            return withValues ? record.cell.count : record.key.count
+        scan.next(in: contents, maxKeys: maxKeys, maxBytes: maxBytes, &budget) { found in
+            entries.append(found.entry)
+            return withValues ? found.cellBytes : found.record.key.count
         }
         return entries
     }
@@ -70,7 +71,7 @@ extension FrozenKeyspace {
         guard query.revision != 0, query.revision < revision else { return 0 }
         return page.entries.reduce(0) { bytes, entry in
             guard contents.map.record(for: entry.key)?.modified != entry.modified else { return bytes }
-            return bytes + 64 + min(query.content == .values ? entry.key.count + entry.value.size : .max, PastChange.mostCopied)
+            return bytes + 64 + min(query.content == .values ? entry.key.count + entry.valueSize : .max, PastChange.mostCopied)
         }
     }
 

@@ -96,35 +96,3 @@ public struct Keyspace: ~Copyable {
         return scan.nextKeys(in: contents, maxKeys: maxKeys, maxBytes: maxBytes, &budget)
     }
 }
-
-/// All that is known of one key.
-public struct KeyEntry: Hashable, Sendable {
-    public var key: Bytes
-    public var value: Value
-    /// The revision that created it.
-    public var created: UInt64
-    /// The revision that last changed it.
-    public var modified: UInt64
-    /// How many operations have written it since it was created, that one included.
-    public var version: UInt64
-    /// The lease that it is attached to; 0: none.
-    public var lease: UInt64
-
-    public init(key: Bytes, value: Value, created: UInt64, modified: UInt64, version: UInt64, lease: UInt64 = 0) {
-        self.key = key
-        self.value = value
-        self.created = created
-        self.modified = modified
-        self.version = version
-        self.lease = lease
-    }
-
-    init(_ record: Record) {
-        key = record.key
-        value = record.value
-        created = record.created
-        modified = record.modified
-        version = record.version
-        lease = record.lease
-    }
-}

@@ -40,9 +40,10 @@ struct KeyspaceContents: Sendable {
             spent += copy.work - work
             return outcome
         case .single(let operation):
+            var rebuilt = 0
+            defer { spent += history.meter.charge(rebuilt) }
             do throws(OperationFailure) {
-                if history.hasWaste { spent += try unswept(seenBy: operation) }
-                let result = try read(operation, looked: &spent)
+                let result = try read(operation, looked: &spent, rebuilt: &rebuilt)
                 spent += result.work
                 return Outcome(revision: revision, result: .single(result))
             } catch {
@@ -52,15 +53,8 @@ struct KeyspaceContents: Sendable {
         }
     }
 
-    /// Compacted tombstones count towards no budget, so a range among very many is left to a frozen keyspace.
-    private func unswept(seenBy operation: Operation) throws(OperationFailure) -> Int {
-        let count = tombstones(seenBy: operation)
-        if case .range = operation, count > Condition.costCeiling { throw OperationFailure(operation: 0, reason: .looksTooMuch) }
-        return count
-    }
-
     /// `looked` grows by the keys that it looks at, also when it fails or gives back few of them.
-    private func read(_ operation: Operation, looked: inout Int) throws(OperationFailure) -> OperationResult {
+    private func read(_ operation: Operation, looked: inout Int, rebuilt: inout Int) throws(OperationFailure) -> OperationResult {
         switch operation {
         case .range(let query):
             // A long list fails before its first key, not after the last that the budget allows. The estimate counts one too many.
@@ -69,18 +63,26 @@ struct KeyspaceContents: Sendable {
             guard left >= 0 else { throw OperationFailure(operation: 0, reason: .looksTooMuch) }
             var budget = RangeQuery.mostLookedAt
             defer { looked += RangeQuery.mostLookedAt - budget }
-            return .range(try find(query, at: 0, maxBytes: Outcome.resultCeiling, isLogged: false, &budget))
+            var page = try find(query, at: 0, maxBytes: Outcome.resultCeiling, isLogged: false, &budget, rebuilt: &rebuilt)
+            if query.revision > 0 { rebuilt += page.entries.rebuild() }
+            return .range(page)
         case .past(let revision, let operation):
             var budget = Condition.costCeiling
             defer { looked += Condition.costCeiling - budget }
-            return try read(operation, asOf: revision, at: 0, tellsHistory: true, &budget)
+            return try read(operation, asOf: revision, at: 0, tellsHistory: true, isLogged: false, &budget, rebuilt: &rebuilt)
         default: return try read(operation)
         }
     }
 
+    /// One read, as an entry would do it.
+    func read(_ operation: Operation) throws(OperationFailure) -> OperationResult {
+        var rebuilt = 0
+        return try read(operation, at: 0, tellsHistory: true, rebuilt: &rebuilt)
+    }
+
     /// `tellsHistory`: a get tells of its key's creation and version, too.
     func read(
-        _ operation: Operation, at number: Int = 0, tellsHistory: Bool = true
+        _ operation: Operation, at number: Int, tellsHistory: Bool, rebuilt: inout Int
     ) throws(OperationFailure) -> OperationResult {
         switch operation {
         case .ping:
@@ -97,10 +99,13 @@ struct KeyspaceContents: Sendable {
             return .keys(keys)
         case .past(let revision, let operation):
             var budget = Condition.costCeiling
-            return try read(operation, asOf: revision, at: number, tellsHistory: tellsHistory, &budget)
+            return try read(
+                operation, asOf: revision, at: number, tellsHistory: tellsHistory, isLogged: ceilings.isLogged, &budget, rebuilt: &rebuilt)
         case .range(let query):
             var budget = RangeQuery.mostLookedAt
-            return try read(query, at: number, &budget)
+            var result = try read(query, at: number, &budget, rebuilt: &rebuilt)
+            rebuilt += result.rebuild()
+            return result
         case .set, .setLeased, .delete, .append, .appendItem, .deleteRange, .put, .increment, .transact:
             preconditionFailure("a write or a transaction was asked for as one read")
         }

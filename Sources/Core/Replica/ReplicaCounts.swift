@@ -1,4 +1,5 @@
 import Consensus
+import Keyspace
 import Watch
 
 /// Figures for metrics. No decision depends on them.
@@ -8,12 +9,14 @@ public struct ReplicaCounts: Sendable {
     public let leaseRenewals: Int
     public let unsyncedWatchers: Int
     public let pendingEvents: Int
+    /// See `RebuildMeter`.
+    public let historyBytes: (rebuilt: Int, charged: Int)
 }
 
 extension Replica {
     public var counts: ReplicaCounts {
         ReplicaCounts(
             lateHeartbeats: core.raft.lateHeartbeats, failedReadRounds: reads.failedRounds, leaseRenewals: leases.renewals,
-            unsyncedWatchers: watchers.unsyncedCount, pendingEvents: watchers.pendingEvents)
+            unsyncedWatchers: watchers.unsyncedCount, pendingEvents: watchers.pendingEvents, historyBytes: core.keyspace.rebuilds.bytes)
     }
 }

@@ -24,6 +24,8 @@ public struct ReplicaLimits: Sendable {
     /// What transactions may cost in one turn, in the unit of `Keyspace.work`: once for those that are applied, and once for each
     /// lane of a `TurnBudget`. The rest waits for the next turn. It is some 5 ms, and one transaction may go over it by 10.
     public var workPerTurn = 50_000
+    /// A read or an entry that may rebuild more bytes of old values than this runs on another thread.
+    public var mostRebuiltBytes = 4 << 20
     /// A read is long from this many keys or steps on. A turn answers eight long reads at most.
     public var longRead = 200
     var leastWorkOfLongRead: Int { workPerTurn / 8 }

@@ -36,9 +36,10 @@ struct RevisionParts: Sendable {
 
     mutating func next() -> RevisionPart? {
         var (changes, bytes, looks) = ([KeyChange](), 0, 0)
-        reader.read(withBefore: form.wantsBefore) { [form, limits] change in
+        reader.read(withBefore: form.wantsBefore) { [form, limits, meter = start.rebuilds] change in
             looks += 1
-            if let change, form.takes(change) {
+            if var change, form.takes(change) {
+                looks += meter.charge(form.complete(&change))
                 bytes += change.size
                 changes.append(change)
             }

@@ -32,7 +32,8 @@ struct RevisionReaders: Sendable {
         if !form.isWhole || rest.isShort {
             rest.read(withBefore: form.wantsBefore) { change in
                 budget.spend(looks: 1)
-                if let change, form.takes(change) {
+                if var change, form.takes(change) {
+                    budget.complete(&change, for: form, unread.rebuilds)
                     budget.spend(bytes: change.size)
                     changes.append(change)
                 }

@@ -17,6 +17,14 @@ struct WatchBudget {
         self.bytes -= bytes
     }
 
+    /// Completes a change that a watcher takes. Rebuilding a byte takes about a quarter of the time of encoding and sending one.
+    mutating func complete(_ change: inout KeyChange, for form: WatchRequest.Form, _ meter: RebuildMeter) {
+        let rebuilt = form.complete(&change)
+        guard rebuilt > 0 else { return }
+        meter.charge(rebuilt)
+        bytes -= rebuilt / 4
+    }
+
     /// Moving a watcher into or out of a group takes about as long as looking at this many changes.
     mutating func spendOnMove() { looks -= 20 }
 }

@@ -21,6 +21,8 @@ public struct WatchRequest: Sendable, Hashable {
         public var only: KeyChange.Kind?
         /// Whether all changes of one revision come together, however many bytes they are.
         public var isWhole: Bool
+        /// Without values, a change tells only its key, kind and revision.
+        public var wantsValues = true
 
         public init(wantsBefore: Bool, only: KeyChange.Kind?, isWhole: Bool) {
             self.wantsBefore = wantsBefore
@@ -29,6 +31,14 @@ public struct WatchRequest: Sendable, Hashable {
         }
 
         public func takes(_ change: KeyChange) -> Bool { only == nil || only == change.kind }
+
+        /// Gives a change the values that this form wants. Returns the bytes that it rebuilt.
+        func complete(_ change: inout KeyChange) -> Int {
+            if wantsValues { return change.rebuild() }
+            change.now.update { $0.value = .data(Bytes()) }
+            change.before = nil
+            return 0
+        }
     }
 
     public init(_ keys: KeyRange, wantsBefore: Bool = false, only: KeyChange.Kind? = nil, isWhole: Bool = false) {

@@ -143,12 +143,14 @@ struct WatcherGroup: Sendable {
         var copiedBytes = 0
         for number in matched {
             let fits = audiences.all.update(number) { audience in
-                if audience.form.wantsBefore {
-                    withBefore = withBefore ?? keyspace.change(at: position, withBefore: true)
-                } else {
-                    plain = plain ?? keyspace.change(at: position, withBefore: false)
+                let form = audience.form
+                var found = !form.wantsValues ? nil : form.wantsBefore ? withBefore : plain
+                if found == nil {
+                    found = keyspace.change(at: position, withBefore: form.wantsBefore)
+                    found.update { budget.complete(&$0, for: form, keyspace.rebuilds) }
+                    if form.wantsValues, form.wantsBefore { withBefore = found } else if form.wantsValues { plain = found }
                 }
-                guard let change = audience.form.wantsBefore ? withBefore : plain else { return true }
+                guard let change = found else { return true }
                 let size = change.size
                 if audience.changes.isEmpty { touched.append(number) }
                 audience.changes.append(change)

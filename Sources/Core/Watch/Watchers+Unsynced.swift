@@ -69,8 +69,13 @@ extension Watchers {
         keyspace.forEachChange(of: key, after: table[id].revision, withBefore: form.wantsBefore) { change in
             guard change.revision <= reached else { return false }
             changesRead += 1
-            budget.spend(looks: 4, bytes: form.takes(change) ? change.size : 0)
-            if form.takes(change) { changes.append(change) }
+            budget.spend(looks: 4)
+            if form.takes(change) {
+                var change = change
+                budget.complete(&change, for: form, keyspace.rebuilds)
+                budget.spend(bytes: change.size)
+                changes.append(change)
+            }
             if !budget.isLeft { reached = change.revision }
             return budget.isLeft
         }

@@ -191,7 +191,11 @@ final class HTTP1Connection {
         if var blockage {
             // The kernel takes more only when a third of its buffer is free. A slow reader needs longer than that.
             let waiting = tcp.queuedBytes + tcp.unacknowledgedBytes
-            if waiting != blockage.waiting { (blockage.waiting, blockage.movedAt) = (waiting, now) }
+            if waiting != blockage.waiting {
+                blockage.waiting = waiting
+                blockage.movedAt = now
+                seat.readAt = now
+            }
             self.blockage = blockage
             if !request.isLongLived, now - blockage.movedAt >= limits.stallTimeout { return abort() }
         }

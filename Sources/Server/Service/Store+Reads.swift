@@ -11,37 +11,12 @@ import Wire
 extension Store {
     /// Runs a command that only reads. Only a local read tells its age.
     ///
-    /// A result for which the client's connection has no room is not kept, but looked up again later.
+    /// A result for which the client's connection or the member has no room is not kept, but looked up again later.
     /// `mayBeLong`: the handler also gets the failed outcome of a read that is too large for a turn, and goes on with `list` or `scan`.
     public func read(
         _ call: Call, _ command: Command, _ freshness: Freshness, mayBeLong: Bool = false, then: @escaping (Outcome, LocalAge?) -> Void
     ) {
-        if case .transaction(let transaction) = command { call.exchange.noteDecodedRequest(bytes: transaction.stepBytes) }
-        call.exchange.countRequest()
-        call.record.note(reading: command)
-        let waiter = Requests.Waiter.answer(call) { answer in
-            guard case .outcome(let outcome) = answer.result else { return _ = call.value(of: answer.result.outcome) }
-            if let refusal = call.store.engine.node.replica.mirrorRefusal(of: command, freshness) { return call.fail(refusal) }
-            if case .failed(let failed) = outcome.result, !(mayBeLong && failed.isTooMuch) {
-                return call.fail(failed, inTransaction: command.isTransaction)
-            }
-            call.record.note(outcome)
-            guard !call.isClosed else { return }
-            func again() { call.store.read(call, command, freshness, mayBeLong: mayBeLong, then: then) }
-            // To etcd's clients no store has revision 0.
-            if outcome.revision == 0, call.dialect != .native, call.store.cluster.isFounding { return call.store.afterFounding(again) }
-            guard call.exchange.hasRoom(forBytes: outcome.size) else { return call.exchange.whenRoom(again) }
-            if case .single(.range(let query)) = command, case .single(.range(let page)) = outcome.result {
-                call.store.pagedLists.note(page, of: query, current: outcome.revision)
-            }
-            then(outcome, freshness == .local ? answer.age : nil)
-        }
-        requests.submit(.read(resuming(command), freshness), for: call, waiter)
-    }
-
-    private func resuming(_ command: Command) -> Command {
-        guard case .single(.range(let query)) = command, query.revision > 0 else { return command }
-        return .single(.range(pagedLists.resuming(query)))
+        CommandRead(call: call, command: command, freshness: freshness, mayBeLong: mayBeLong, then: then).submit()
     }
 
     /// Waits until this member has applied every write that was acknowledged before.
@@ -56,7 +31,7 @@ extension Store {
         }
     }
 
-    private func afterFounding(_ then: @escaping () -> Void) {
+    func afterFounding(_ then: @escaping () -> Void) {
         if cluster.isFounding { OneShot(loop).start(after: .milliseconds(10)) { self.afterFounding(then) } } else { then() }
     }
 
@@ -79,10 +54,22 @@ extension Store {
         _ call: Call, _ query: RangeQuery, _ freshness: Freshness, isOneMessage: Bool,
         each: @escaping (RangeSummary, Listing.Slice) -> Void
     ) {
+        guard query.sortsByValue, query.revision > 0 else { return open(call, query, freshness, isOneMessage: isOneMessage, each: each) }
+        pacer.reserve(Int(historyStatus.bytes), for: call) { [self] reservation in
+            open(call, query, freshness, isOneMessage: isOneMessage, holding: reservation, each: each)
+        }
+    }
+
+    private func open(
+        _ call: Call, _ query: RangeQuery, _ freshness: Freshness, isOneMessage: Bool,
+        holding reservation: ResponsePacer.Reservation? = nil,
+        each: @escaping (RangeSummary, Listing.Slice) -> Void
+    ) {
         let query = pagedLists.resuming(query)
         lend(call, .read(query.keys), freshness, at: query.revision) { keyspace in
             Result { () throws(OperationFailure) in try RangeSource.open(query, in: keyspace, measures: isOneMessage) }
         } then: { [self] result, version in
+            extendLifetime(reservation)
             switch result {
             case .failure(let failure): call.fail(failure)
             case .success(let (source, summary)):
@@ -97,14 +84,32 @@ extension Store {
 
     /// Runs a read-only transaction that `read` found too large, and `encode` with it, off the loop. That attempt checked the caller's
     /// rights, so the handler gets nil, and must start over, if rights have changed since.
-    public func readLong<Made: Sendable>(
-        _ call: Call, _ command: Command, encode: @escaping @Sendable (Outcome) throws(Status) -> Made, then: @escaping (Made?) -> Void
+    public func readLong(
+        _ call: Call, _ command: Command, encode: @escaping @Sendable (Outcome) throws(Status) -> Bytes?, then: @escaping (Bytes?) -> Void
+    ) {
+        // Its result may exceed the usual ceiling, and hold any of the old values.
+        let bytes = max(Outcome.resultCeiling, command.readsPast ? Int(historyStatus.bytes) : 0)
+        readOffLoop(call, reserving: bytes) { keyspace throws(Status) in
+            try encode(keyspace.readLong(command))
+        } then: { [self] message, reservation in
+            let message = message.flatMap { $0 }
+            _ = pacer.admitsResponse(message?.count ?? 0, on: call, holding: reservation)
+            then(message)
+        }
+    }
+
+    /// Continues a read that a turn has allowed, once there is room for its result. The handler gets nil if rights have changed since.
+    func readOffLoop<Made: Sendable>(
+        _ call: Call, reserving bytes: Int, _ work: @escaping @Sendable (FrozenKeyspace) throws(Status) -> Made,
+        then: @escaping (Made?, ResponsePacer.Reservation) -> Void
     ) {
         let generation = engine.node.replica.auth.generation
-        scan(call, .signedIn, .local) { keyspace throws(Status) in
-            keyspace.auth.generation == generation ? try encode(keyspace.readLong(command)) : nil
-        } then: {
-            then($0)
+        pacer.reserve(bytes, for: call) { [self] reservation in
+            scan(call, .signedIn, .local) { keyspace throws(Status) in
+                keyspace.auth.generation == generation ? try work(keyspace) : nil
+            } then: {
+                then($0, reservation)
+            }
         }
     }
 

@@ -23,6 +23,7 @@ public final class Store {
     public let accounts: Accounts
     public let cluster: Cluster
     public let watches: Watches
+    public let pacer: ResponsePacer
     public let spaceAlarm: SpaceAlarm
     public let leases = Leases()
     public let locks = Locks()
@@ -51,7 +52,8 @@ public final class Store {
         accounts = Accounts(engine, gate, Passwords(loop, workers, scheme: options.passwordHash))
         cluster = Cluster(loop, engine, options: options)
         load = LoadMeter(now: loop.now)
-        watches = Watches(engine, ledger, load, on: loop)
+        watches = Watches(engine, ledger, load)
+        pacer = ResponsePacer(loop, ledger)
         spaceAlarm = SpaceAlarm(engine, requests)
         backups = Backups(log: log)
         versions = FrozenVersions(engine)

@@ -61,6 +61,7 @@ public struct Measurements: Sendable {
     public var failedReadRounds: Int { replica.failedReadRounds }
     public var leaseRenewals: Int { replica.leaseRenewals }
     public var unsyncedWatchers: Int { replica.unsyncedWatchers }
+    public var historyBytes: (rebuilt: Int, charged: Int) { replica.historyBytes }
     public var pendingEvents: Int { replica.pendingEvents }
 }
 

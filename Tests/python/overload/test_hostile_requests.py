@@ -123,13 +123,14 @@ def test_commands_that_fail_after_a_long_scan_are_spread_over_turns(cluster):
 
 
 def test_a_transaction_passes_a_bounded_number_of_deleted_keys(cluster):
-    """A compaction just before it would take them out of its budget."""
+    """One that only reads passes none that were deleted before its revision."""
     fill(cluster, 10_000)
     revision = pb.TransactResponse.FromString(transact(cluster, [{"delete_range": {"prefix": b"k"}}])).revision
     transact(cluster, [{"set": put(b"a")}])
     scan = {"keys": {"prefix": b"k", "limit": 1, "at_revision": revision}}
-    equal(len(pb.TransactResponse.FromString(transact(cluster, [scan] * 5)).results), 5)
-    true("too many deleted keys" in (said := transact(cluster, [scan] * 60)), said)
+    equal(len(pb.TransactResponse.FromString(transact(cluster, [scan] * 60)).results), 60)
+    equal(len(pb.TransactResponse.FromString(transact(cluster, [scan] * 5 + [{"set": put(b"a")}])).results), 6)
+    true("would scan more than" in (said := transact(cluster, [scan] * 60 + [{"set": put(b"a")}])), said)
 
 
 def test_keys_of_the_past_are_found_in_few_steps(cluster):

@@ -179,6 +179,10 @@ struct Metrics {
         page.add("keys", .gauge, "Keys in the store.", measured.store.keys)
         page.add("store_bytes", .gauge, "Size of keys, values and leases, as counted against the quota.", report.status.storeBytes)
         page.add("history_bytes", .gauge, "Size of the history (earlier versions of keys).", report.status.history.bytes)
+        page.add("history_rebuilt_bytes_total", .counter, "Bytes of old values rebuilt from deltas.", measured.historyBytes.rebuilt)
+        page.add(
+            "history_charged_bytes_total", .counter, "The rebuilt bytes that requests were charged for; the rest went into snapshots.",
+            measured.historyBytes.charged)
         page.add(
             "quota_bytes", .gauge, "Store size at which writes that add data are refused; 0 if there is no quota.", report.status.quotaBytes
         )

@@ -24,14 +24,20 @@ enum RangeAPI {
         // One more than asked for shows whether there are more.
         let scan = KeyScan(asked.keys, startAfter: asked.after ?? Bytes(), limit: asked.remaining + 1, at: asked.revision)
         var (names, entries, bytes) = ([Bytes](), [KeyEntry](), 0)
+        var rebuiltBytes = 0
         call.store.list(call, scan, content, freshness) { slice in
             call.web.cancelDeadline()
             names += slice.names
             entries += slice.entries
-            bytes += slice.names.reduce(0) { $0 + $1.count } + slice.entries.reduce(0) { $0 + $1.key.count + $1.value.size }
+            bytes += slice.names.reduce(0) { $0 + $1.count } + slice.entries.reduce(0) { $0 + $1.key.count + $1.valueSize }
             let count = names.count + entries.count
             let held = bytes + count * MemoryLayout<KeyEntry>.stride
-            guard slice.isLast || bytes >= GatewayLimits.pageBytes else { return call.web.noteDecodedRequest(bytes: held - bytes) }
+            guard slice.isLast || bytes >= GatewayLimits.pageBytes else {
+                rebuiltBytes += slice.rebuiltBytes
+                _ = call.web.countUnsent(slice.rebuiltBytes)
+                return call.web.noteDecodedRequest(bytes: held - bytes)
+            }
+            _ = call.web.countUnsent(-rebuiltBytes)
             call.web.takesMore = false
             let items: JSONObject =
                 content == .names

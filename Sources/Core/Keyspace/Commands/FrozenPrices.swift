@@ -83,13 +83,10 @@ extension Value {
 }
 
 extension KeyPage {
-    fileprivate var listWork: Int { sum { $0.pointee.value.kind == .list ? $0.pointee.value.listWork : 0 } }
+    fileprivate var listWork: Int { sum { $0.pointee.isList ? $0.pointee.value.listWork : 0 } }
 }
 
 extension KeyspaceContents {
-    /// About 0.15 s of work.
-    static let mostTombstonesPassed = 500_000
-
     /// `read` refuses a current range by this estimate, so all versions must compute the same. `weigh` may change.
     func estimate(_ operation: Operation, _ left: inout Int) {
         switch operation {
@@ -109,19 +106,6 @@ extension KeyspaceContents {
     }
 
     private func weight(ofValueOf key: Bytes) -> Int { (map.record(for: key)?.valueSize ?? 0) / Keyspace.bytesPerWork }
-
-    /// How many deleted keys the operation's scans of the past may walk over. Compacted ones count towards no budget (`KeyScan.next`).
-    func tombstones(seenBy operation: Operation) -> Int {
-        let keys: KeyRange
-        switch operation {
-        case .transact(let inner): return inner.sum(tombstones)
-        case .past(_, .keys(let prefix, _, _)): keys = .prefix(prefix)
-        case .range(let query) where query.revision > 0: keys = query.keys
-        default: return 0
-        }
-        let (start, end) = keys.bounds
-        return history.deleted.count(from: start, before: end)
-    }
 
     func size(of keys: KeyRange, limit: UInt64 = 0) -> Int {
         guard case .span(let start, let end) = keys else { return 0 }

@@ -255,7 +255,9 @@ extension KeyspaceContents {
     ) throws(OperationFailure) -> OperationResult {
         switch operation {
         case .ping, .get, .strlen, .keys, .past, .range, .transact:
-            return try read(operation, at: number, tellsHistory: tellsHistory)
+            var rebuilt = 0
+            defer { work += history.meter.charge(rebuilt) }
+            return try read(operation, at: number, tellsHistory: tellsHistory, rebuilt: &rebuilt)
         case .set(let key, let value):
             changes.append(try set(key, value, at: number))
             return .set

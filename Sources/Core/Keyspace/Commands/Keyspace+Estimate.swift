@@ -68,6 +68,18 @@ extension KeyspaceContents {
         }
     }
 
+    /// How many deleted keys the operation's scans of the past may walk over in an entry (`KeyScan.isLogged`).
+    private func tombstones(seenBy operation: Operation) -> Int {
+        let keys: KeyRange
+        switch operation {
+        case .past(_, .keys(let prefix, _, _)): keys = .prefix(prefix)
+        case .range(let query) where query.revision > 0: keys = query.keys
+        default: return 0
+        }
+        let (start, end) = keys.bounds
+        return history.deleted.count(from: start, before: end)
+    }
+
     /// In an entry, a count in the past looks at every change since then.
     private func changes(seenBy query: RangeQuery) -> Int {
         query.keys.only == nil && query.revision < revision ? Int(Int32(clamping: revision - query.revision)) : 0

@@ -2,8 +2,10 @@ import Base
 
 // Entries that read and delete ranges of keys, and puts that keep what is there.
 extension KeyspaceContents {
-    func read(_ query: RangeQuery, at number: Int, _ budget: inout Int) throws(OperationFailure) -> OperationResult {
-        .range(try find(query, at: number, maxBytes: ceilings.isLong ? .max : Outcome.resultCeiling, isLogged: ceilings.isLogged, &budget))
+    /// The result's old values are not rebuilt.
+    func read(_ query: RangeQuery, at number: Int, _ budget: inout Int, rebuilt: inout Int) throws(OperationFailure) -> OperationResult {
+        let maxBytes = ceilings.isLong ? .max : Outcome.resultCeiling
+        return .range(try find(query, at: number, maxBytes: maxBytes, isLogged: ceilings.isLogged, &budget, rebuilt: &rebuilt))
     }
 
     /// What a transaction looks at before its first change. The key comes first, and the lease where the put stands alone: as in etcd.

@@ -37,11 +37,6 @@ extension Keyspace {
                     "the transaction may list up to \(listed) keys; at most \(limits.listedKeys) are allowed: give each 'keys' a smaller "
                         + "limit (without one it is \(Outcome.keysCeiling)), or list them outside of the transaction")
             }
-            let tombstones = contents.history.deleted.count
-            guard tombstones == 0 || contents.tombstones(seenBy: .transact(transaction)) <= max(tombstones, limits.passedTombstones) else {
-                return Failure(
-                    .resourceExhausted, "the transaction's historical reads would scan too many deleted keys: send them separately")
-            }
             let appended = appendedValues(of: transaction)
             guard appended.bytes <= limits.appendedBytes || appended.count == 1 else {
                 return Failure(

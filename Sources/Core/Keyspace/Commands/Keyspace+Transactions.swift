@@ -19,6 +19,8 @@ private struct Course {
     var rangeFailure: OperationFailure?
     /// What the steps have cost, in the unit of `Keyspace.work`.
     var work = 0
+    /// The bytes of old values that were rebuilt. They differ between members.
+    var rebuilt = 0
     /// Towards `Ceilings.resultBytes`. It is counted whether the results are wanted or not: whether a transaction fails cannot
     /// depend on who asks.
     private var resultSize = 0
@@ -54,15 +56,18 @@ private struct Course {
         try allowance.charge(cost)
     }
 
+    /// A range is rebuilt only once it has passed the ceilings.
     mutating func readPast(
-        at number: Int, _ read: (inout Int) throws(OperationFailure) -> OperationResult
+        at number: Int, _ read: (_ budget: inout Int, _ rebuilt: inout Int) throws(OperationFailure) -> OperationResult
     ) throws(OperationFailure) {
-        found.append(try self.read(at: number, read))
+        var result = try self.read(at: number, read)
+        rebuilt += result.rebuild()
+        found.append(result)
     }
 
     /// Does a read of which each key that it looks at counts.
     mutating func read(
-        at number: Int, _ read: (inout Int) throws(OperationFailure) -> OperationResult
+        at number: Int, _ read: (_ budget: inout Int, _ rebuilt: inout Int) throws(OperationFailure) -> OperationResult
     ) throws(OperationFailure) -> OperationResult {
         let isAllowanceShorter = allowance.left < budget
         let granted = min(budget, allowance.left)
@@ -72,7 +77,7 @@ private struct Course {
             budget -= granted - left
         }
         let result: OperationResult
-        do { result = try read(&left) } catch {
+        do { result = try read(&left, &rebuilt) } catch {
             // A scan stops at its budget, so it needs at least one more.
             if isAllowanceShorter, error.reason == .looksTooMuch { try allowance.require(granted + max(-left, 1)) }
             throw error
@@ -97,8 +102,7 @@ extension KeyspaceContents {
     mutating func apply(_ transaction: Transaction, tellsHistory: Bool, wantsResult: Bool, within allowance: Allowance) -> Outcome {
         var course = Course(tellsHistory: tellsHistory, wantsResults: wantsResult, allowance: allowance, ceilings: ceilings)
         let usedBefore = usedBytes
-        defer { work += course.work }
-        if history.hasWaste { passTombstones(seenBy: transaction) }
+        defer { work += course.work + history.meter.charge(course.rebuilt) }
         do throws(OperationFailure) {
             try look(transaction, at: nil, &course)
             if let failure = course.rangeFailure { throw failure }
@@ -127,14 +131,6 @@ extension KeyspaceContents {
         return Outcome(revision: revision, result: .failed(failure))
     }
 
-    /// Counts the deleted keys that the transaction may walk over. If it would walk over very many again and again, the compacted ones go first.
-    private mutating func passTombstones(seenBy transaction: Transaction) {
-        let seen = tombstones(seenBy: .transact(transaction))
-        work += seen
-        guard seen > max(history.deleted.count, Self.mostTombstonesPassed) else { return }
-        while history.hasWaste { history.sweep() }
-    }
-
     /// All comparisons come before the first change, those of transactions that stand in this one, too: as in etcd. So do reads of
     /// the past, which knows nothing yet of what this entry changes.
     private func look(_ transaction: Transaction, at place: Int?, _ course: inout Course) throws(OperationFailure) {
@@ -146,14 +142,16 @@ extension KeyspaceContents {
             case .transact(let inner): try look(inner, at: place ?? number, &course)
             case .past(let revision, let asked):
                 let tellsHistory = course.tellsHistory
-                try course.readPast(at: place ?? number) { (budget) throws(OperationFailure) in
-                    try read(asked, asOf: revision, at: place ?? number, tellsHistory: tellsHistory, &budget)
+                try course.readPast(at: place ?? number) { (budget, rebuilt) throws(OperationFailure) in
+                    try read(
+                        asked, asOf: revision, at: place ?? number, tellsHistory: tellsHistory, isLogged: ceilings.isLogged, &budget,
+                        rebuilt: &rebuilt)
                 }
             case .put(let put): try check(put, at: place ?? number)
             case .range(let query) where query.revision > 0 && course.rangeFailure == nil:
                 do throws(OperationFailure) {
-                    try course.readPast(at: place ?? number) { (budget) throws(OperationFailure) in
-                        try read(query, at: place ?? number, &budget)
+                    try course.readPast(at: place ?? number) { (budget, rebuilt) throws(OperationFailure) in
+                        try read(query, at: place ?? number, &budget, rebuilt: &rebuilt)
                     }
                 } catch {
                     if case .overAllowance = error.reason { throw error }
@@ -185,8 +183,8 @@ extension KeyspaceContents {
             } else if case .range(let query) = operation, query.revision > 0 {
                 result = course.nextFound()
             } else if case .range(let query) = operation {
-                result = try course.read(at: place ?? number) { (budget) throws(OperationFailure) in
-                    try read(query, at: place ?? number, &budget)
+                result = try course.read(at: place ?? number) { (budget, rebuilt) throws(OperationFailure) in
+                    try read(query, at: place ?? number, &budget, rebuilt: &rebuilt)
                 }
             } else if case .deleteRange(let keys, let wantsBefore) = operation {
                 let surcharge = course.surcharge(at: featureLevel)

@@ -41,8 +41,9 @@ public final class LongEntry: @unchecked Sendable {
 
 extension Keyspace {
     /// Whether the next entry should run as a `LongEntry`. The result is the same either way, so members need not agree on this.
-    /// `leasedKeys`: how many keys of leases the event loop may delete at once.
-    public borrowing func isLong(_ entry: Entry, leasedKeys: Int) -> Bool {
+    /// `leasedKeys`: how many keys of leases the event loop may delete at once. `rebuiltBytes`: how much of old values it may rebuild.
+    public borrowing func isLong(_ entry: Entry, leasedKeys: Int, rebuiltBytes: Int = .max) -> Bool {
+        if mayRebuild(moreThan: rebuiltBytes, for: entry) { return true }
         guard contents.featureLevel >= .quotas else { return false }
         do throws(Command.Failure) {
             switch entry.kind {

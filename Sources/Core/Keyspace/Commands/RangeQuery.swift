@@ -85,21 +85,36 @@ public struct KeyPage: Hashable, Sendable {
 }
 
 extension KeyEntry {
-    var size: Int { 48 + key.count + value.size }
+    var size: Int { 48 + key.count + valueSize }
+}
+
+extension OperationResult {
+    /// See `KeyEntry.rebuild`.
+    mutating func rebuild() -> Int {
+        guard case .range(var page) = self else { return 0 }
+        // Otherwise the entries would be shared, and so copied.
+        self = .pong
+        defer { self = .range(page) }
+        return page.entries.rebuild()
+    }
 }
 
 extension FrozenKeyspace {
-    /// Answers a query, however much it asks for: on a thread that nobody waits for.
+    /// Answers a query, however much it asks for: on a thread that nobody waits for. The page's old values are not rebuilt.
     public func find(_ query: RangeQuery) throws(OperationFailure) -> KeyPage {
         var budget = Int.max
-        return try contents.find(query, at: 0, maxBytes: .max, isLogged: false, &budget)
+        var rebuilt = 0
+        defer { rebuilds.charge(rebuilt) }
+        return try contents.find(query, at: 0, maxBytes: .max, isLogged: false, &budget, rebuilt: &rebuilt)
     }
 }
 
 extension KeyspaceContents {
     /// `budget`: how many keys and changes it may look at; it gets smaller by those that it did look at, which are the same in every
-    /// member if `isLogged`.
-    func find(_ query: RangeQuery, at number: Int, maxBytes: Int, isLogged: Bool, _ budget: inout Int) throws(OperationFailure) -> KeyPage {
+    /// member if `isLogged`. The page's old values are not rebuilt; `rebuilt` grows by the bytes that sorting them takes.
+    func find(_ query: RangeQuery, at number: Int, maxBytes: Int, isLogged: Bool, _ budget: inout Int, rebuilt: inout Int)
+        throws(OperationFailure) -> KeyPage
+    {
         if query.revision > 0 {
             if let reason = objection(to: query.revision) { throw OperationFailure(operation: number, reason: reason) }
             budget -= RangeQuery.pastCost
@@ -109,9 +124,9 @@ extension KeyspaceContents {
         var page = KeyPage()
         if case .key(let key) = query.keys {
             budget -= 1
-            if let record = revision == 0 ? map.record(for: key) : record(for: key, at: revision) {
+            if let found = revision == 0 ? map.record(for: key).map({ PastRecord($0) }) : pastRecord(for: key, at: revision) {
                 page.count = 1
-                if query.content != .count, query.takes(record) { page.entries.append(KeyEntry(record)) }
+                if query.content != .count, query.takes(found.record) { page.entries.append(found.entry) }
             }
         } else {
             guard let count = isLogged || revision == 0 ? count(query.keys, at: revision, &budget) : countPast(query, &budget) else {
@@ -123,12 +138,12 @@ extension KeyspaceContents {
                 // An entry must use the same budget in every release, so only other reads take the short cuts.
                 let narrow = isLogged || revision > 0 ? query : narrowedToLastKeys(query, among: count)
                 page.entries = try collect(
-                    narrow, among: count, at: revision, maxBytes: maxBytes, number: number, keepsBest: !isLogged, &budget)
+                    narrow, among: count, at: revision, maxBytes: maxBytes, number: number, isLogged: isLogged, &budget)
             }
         }
         if featureLevel >= .successions { budget -= page.costOfSorting(query) }
         guard budget >= 0 else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
-        page.finish(query)
+        rebuilt += page.finish(query)
         return page
     }
 
@@ -142,26 +157,27 @@ extension KeyspaceContents {
         return narrow
     }
 
-    /// What the filters leave: one more than the limit allows, unless all are needed. `keepsBest`: drops the entries that the order
-    /// and the limit would drop later.
+    /// What the filters leave: one more than the limit allows, unless all are needed. Unless `isLogged`, it drops the entries that the
+    /// order and the limit would drop later.
     private func collect(
-        _ query: RangeQuery, among count: Int, at revision: UInt64, maxBytes: Int, number: Int, keepsBest: Bool, _ budget: inout Int
+        _ query: RangeQuery, among count: Int, at revision: UInt64, maxBytes: Int, number: Int, isLogged: Bool, _ budget: inout Int
     ) throws(OperationFailure) -> [KeyEntry] {
-        let needsAll = query.isFiltered || query.order.map { !$0.isAfterLimit } ?? false
-        var scan = KeyScan(query.keys, limit: needsAll || query.limit == 0 ? 0 : query.limit &+ 1, at: revision)
+        var scan = KeyScan(query.keys, limit: query.scanLimit, at: revision)
+        scan.isLogged = isLogged
         var entries: [KeyEntry] = []
-        var best = keepsBest && needsAll && query.limit < count / 4 ? BestEntries(query) : nil
+        var best = !isLogged && query.needsAll && query.limit < count / 4 ? BestEntries(query) : nil
         if !query.isFiltered, best == nil { entries.reserveCapacity(min(count, budget, Int(clamping: scan.remaining))) }
         var (looked, extra) = (0, 0)
         // Swift 6.3 would copy all of `self` and of `query` for each key, if the closure named them.
         let (level, created, modified) = (featureLevel, query.created, query.modified)
-        scan.next(in: self, maxKeys: budget, maxBytes: maxBytes, &budget) { record in
+        scan.next(in: self, maxKeys: budget, maxBytes: maxBytes, &budget) { found in
+            let record = found.record
             looked += 1
             extra += level.surcharge(ofKey: record.withKey(\.count))
             guard created.contains(record.created), modified.contains(record.modified) else { return 0 }
-            if let bytes = best?.offer(record, to: &entries) { return bytes }
-            entries.append(KeyEntry(record))
-            return record.cell.count
+            if let bytes = best?.offer(found, to: &entries) { return bytes }
+            entries.append(found.entry)
+            return found.cellBytes
         }
         // Of the past, the scan has taken them off itself.
         budget -= extra + (revision == 0 ? looked : 0)
@@ -190,6 +206,12 @@ extension KeyspaceContents {
 
 extension RangeQuery {
     public var isFiltered: Bool { !created.isAll || !modified.isAll }
+    /// Such a query must rebuild all old values of its range, and hold them at once.
+    public var sortsByValue: Bool { order?.target == .value && content != .count }
+
+    fileprivate var needsAll: Bool { isFiltered || order.map { !$0.isAfterLimit } ?? false }
+    /// One more key than the limit shows whether there are more; 0: all.
+    var scanLimit: UInt64 { needsAll || limit == 0 ? 0 : limit &+ 1 }
 
     fileprivate func takes(_ record: Record) -> Bool { created.contains(record.created) && modified.contains(record.modified) }
 }
@@ -198,15 +220,21 @@ extension KeyPage {
     /// In keys that are looked at: four comparisons count as one, and so do 512 bytes that are compared.
     fileprivate func costOfSorting(_ query: RangeQuery) -> Int {
         guard let target = query.order?.target, entries.count > 1 else { return 0 }
-        let bytes = entries.reduce(0) { $0 + (target == .key ? $1.key.count : target == .value ? $1.value.size : 0) }
+        let bytes = entries.reduce(0) { $0 + (target == .key ? $1.key.count : target == .value ? $1.valueSize : 0) }
         return query.limit == 1
             ? bytes / Keyspace.bytesPerWork
             : (entries.count / 4 + bytes / Keyspace.bytesPerWork) * (Int.bitWidth - entries.count.leadingZeroBitCount)
     }
 
-    /// Sorts, cuts and strips what was found.
-    fileprivate mutating func finish(_ query: RangeQuery) {
-        if let order = query.order {
+    /// Sorts, cuts and strips what was found. Returns the bytes that it rebuilt.
+    fileprivate mutating func finish(_ query: RangeQuery) -> Int {
+        var rebuilt = 0
+        if let order = query.order, query.sortsByValue, entries.deferredBytes > 0 {
+            // The page must not keep the copies, since its client may read slowly.
+            var whole = entries
+            rebuilt = whole.rebuild()
+            entries = whole.indices.sorted { order.precedes(whole[$0], whole[$1]) }.map { entries[$0] }
+        } else if let order = query.order {
             // Stable: where the target is equal, keys stay in their order.
             // etcd's locks ask only for the first.
             if query.limit == 1, let first = entries.min(by: order.precedes) {
@@ -220,6 +248,7 @@ extension KeyPage {
             hasMore = true
         }
         if query.content == .keysAlone { for place in entries.indices { entries[place].value = .data(Bytes()) } }
+        return rebuilt
     }
 }
 
@@ -238,8 +267,8 @@ private struct BestEntries {
     }
 
     /// Returns the bytes that the record adds.
-    mutating func offer(_ record: Record, to entries: inout [KeyEntry]) -> Int {
-        let entry = KeyEntry(record)
+    mutating func offer(_ found: PastRecord, to entries: inout [KeyEntry]) -> Int {
+        let entry = found.entry
         guard cutoff.map({ order.precedes(entry, $0) }) ?? true else { return 0 }
         entries.append(entry)
         if entries.count == 2 * most {
@@ -247,7 +276,7 @@ private struct BestEntries {
             entries.removeLast(most)
             cutoff = entries.last
         }
-        return record.cell.count
+        return found.cellBytes
     }
 }
 

@@ -41,19 +41,33 @@ enum Delta {
         guard let length = try? reader.readVarint(), length <= Value.sizeCeiling else { return nil }
         var writer = ByteWriter(capacity: prefix.count + Int(length))
         writer.write(prefix)
-        var missing = length
-        while missing > 0 {
-            guard let inserted = try? reader.readLengthDelimited(), inserted.count <= missing else { return nil }
-            missing -= UInt64(inserted.count)
-            guard let count = try? reader.readVarint(), let offset = try? reader.readVarint() else { return nil }
-            guard count <= missing, offset <= base.count, count <= base.count - Int(offset) else { return nil }
-            missing -= count
-            writer.write(inserted)
-            writer.write(base[Int(offset)..<Int(offset + count)])
+        let isWellFormed = delta.withUnsafeBytes { delta in
+            base.withUnsafeBytes { base in writeSteps(&reader, of: delta, against: base, length: length, into: &writer) }
         }
+        guard isWellFormed else { return nil }
         let actual = writer.withUnsafeBytes { checksum(of: UnsafeRawBufferPointer(rebasing: $0[prefix.count...])) }
         guard (try? reader.read(UInt32.self)) == actual, reader.isAtEnd else { return nil }
         return writer.finish()
+    }
+
+    /// Takes no slice of `Bytes`: counting a reference for each step would take longer than its copies.
+    private static func writeSteps(
+        _ reader: inout ByteReader, of delta: UnsafeRawBufferPointer, against base: UnsafeRawBufferPointer, length: UInt64,
+        into writer: inout ByteWriter
+    ) -> Bool {
+        var missing = length
+        while missing > 0 {
+            guard let inserted = try? reader.readVarint(), inserted <= missing else { return false }
+            let start = reader.offset
+            guard (try? reader.skip(count: Int(inserted))) != nil else { return false }
+            writer.write(UnsafeRawBufferPointer(rebasing: delta[start..<reader.offset]))
+            missing -= inserted
+            guard let count = try? reader.readVarint(), let offset = try? reader.readVarint() else { return false }
+            guard count <= missing, offset <= base.count, count <= base.count - Int(offset) else { return false }
+            writer.write(UnsafeRawBufferPointer(rebasing: base[Int(offset)..<Int(offset + count)]))
+            missing -= count
+        }
+        return true
     }
 
     /// Whether the two share a word at the same distance from their starts, or from their ends. This spares random and encrypted values

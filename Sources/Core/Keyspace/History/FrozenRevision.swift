@@ -17,6 +17,7 @@ public struct FrozenRevision: Sendable {
     fileprivate static let changesPerSlice = 256
 
     public let revision: UInt64
+    fileprivate let meter: RebuildMeter
     fileprivate var slices: [Slice] = []
     /// The new value for each change that is not a deletion. The history itself holds only previous values.
     fileprivate var written: [KeyEntry?] = []
@@ -24,7 +25,10 @@ public struct FrozenRevision: Sendable {
     private var sharing = Sharing()
     private final class Sharing: Sendable {}
 
-    fileprivate init(revision: UInt64) { self.revision = revision }
+    fileprivate init(revision: UInt64, meter: RebuildMeter) {
+        self.revision = revision
+        self.meter = meter
+    }
 
     /// Whether freeing it at once could take more than a few milliseconds.
     public var isSlowToFree: Bool { slices.count > Self.slicesPerRelease }
@@ -79,6 +83,7 @@ public struct RevisionReader: Sendable, Equatable {
     }
 
     public var revision: UInt64 { frozen.revision }
+    public var rebuilds: RebuildMeter { frozen.meter }
     public var isAtEnd: Bool { slices.isEmpty }
     /// Whether at most a few thousand changes are left to look at.
     public var isShort: Bool { slices.count <= 2 }
@@ -107,8 +112,8 @@ public struct RevisionReader: Sendable, Equatable {
         guard now != nil || change.flags.contains(.existed),
             let key = slice.chunk.withKey(of: change, at: offset, { keys.contains($0) ? Bytes(copying: $0) : nil })
         else { return nil }
-        let before = withBefore ? change.record(slice.chunk.cell(of: change, at: offset), successor: now?.value) : nil
-        return KeyChange(key: key, revision: revision, now: now, before: before.map { KeyEntry($0) })
+        let before = withBefore ? change.entry(slice.chunk.cell(of: change, at: offset), successor: now, meter: frozen.meter) : nil
+        return KeyChange(key: key, revision: revision, now: now, before: before)
     }
 }
 
@@ -141,7 +146,7 @@ extension Keyspace {
 
     /// Freezes an uncompacted revision. A piece that holds only its deletions takes O(1); in other pieces it compares each key.
     public borrowing func freeze(revision: UInt64) -> FrozenRevision {
-        var frozen = FrozenRevision(revision: revision)
+        var frozen = FrozenRevision(revision: revision, meter: rebuilds)
         let history = contents.history
         let first = max(history.first, history.pieces.partitionPoint { $0.revision >= revision })
         for index in first..<history.pieces.count {

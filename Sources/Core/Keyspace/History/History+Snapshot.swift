@@ -73,7 +73,7 @@ extension History {
         }
         guard change.flags.contains(.isDelta) else { return piece.chunk.withCell(of: change, at: offset, write) }
         let position = position(walk.piece, offset)
-        record(before: position) { walk.bases[$0] }?.cell.withUnsafeBytes(write)
+        record(before: position) { walk.bases[$0] }?.rebuilt().cell.withUnsafeBytes(write)
         if let base = walk.bases.removeValue(forKey: position) { walk.baseBytes -= base.count + StoreSpace.bytesPerRecord }
     }
 
@@ -116,7 +116,7 @@ extension History {
         change.previous = (takeTombstone(key) ?? present)?.last ?? 0
         // Only the last change of a key is a delta at this point.
         guard self.change(at: change.previous)?.flags.contains(.isDelta) != true else { throw .tooLong(at: at) }
-        let before = known > 0 ? record(before: change.previous) { _ in nil } : nil
+        let before = known > 0 ? record(before: change.previous) { _ in nil }?.rebuilt() : nil
         guard before?.valueSize ?? 0 == known else { throw .tooLong(at: at) }
         if change.flags.contains(.isList) {
             let added: ItemList

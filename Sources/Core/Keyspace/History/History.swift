@@ -59,6 +59,9 @@ struct History: Sendable {
     private(set) var droppedCost = 0
     /// While true, deleted values are held by reference however small they are.
     var sharesDeleted = false
+    /// Whether this member has ever held a value as a delta. No part of the state.
+    var hasDeltas = false
+    let meter = RebuildMeter()
     /// A planted bug: a delta's base may be a change that this version does not have.
     var followsLaterLinks = false
 
@@ -199,7 +202,10 @@ extension History {
             let cell = before?.holding.pointee.cell ?? Bytes(copying: key)
             let cost = grownBy.map { $0 + (countsKeysOfAppends ? key.count : 0) } ?? cell.count
             let delta = successor.flatMap { Self.delta(of: cell, in: change, depth: depth(after: change.previous), against: $0) }
-            if delta != nil { change.flags.insert(.isDelta) }
+            if delta != nil {
+                change.flags.insert(.isDelta)
+                hasDeltas = true
+            }
             position = append(change, timeMs: timeMs, heldCost: cost) { $0.hold(delta ?? cell, at: $1) }
         } else if let holding = before?.holding {
             position = append(change, timeMs: timeMs) { _, body in holding.pointee.cell.withUnsafeBytes { body.copyMemory(from: $0) } }

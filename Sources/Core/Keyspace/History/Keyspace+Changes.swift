@@ -1,6 +1,6 @@
 public import Base
 
-/// What one revision did to one key.
+/// What one revision did to one key. One from the history needs `rebuild` before its values are read.
 public struct KeyChange: Sendable, Equatable {
     public var key: Bytes
     public var revision: UInt64
@@ -20,7 +20,15 @@ public struct KeyChange: Sendable, Equatable {
     public var kind: Kind { now == nil ? .delete : .set }
 
     /// Bytes of its keys and values, and what is around them.
-    public var size: Int { 64 + key.count + (now?.value.size ?? 0) + (before?.value.size ?? 0) }
+    public var size: Int { 64 + key.count + (now?.valueSize ?? 0) + (before?.valueSize ?? 0) }
+
+    /// See `KeyEntry.rebuild`.
+    public mutating func rebuild() -> Int {
+        let bytes = now?.rebuild() ?? 0
+        guard let deferred = before?.deferred, case .data(let base)? = now?.value else { return bytes + (before?.rebuild() ?? 0) }
+        before.update { $0.value = .data(deferred.data(against: base)) }
+        return bytes + deferred.size
+    }
 }
 
 /// Where somebody stands who follows the changes.
@@ -74,8 +82,8 @@ extension Keyspace {
         var position = contents.history.firstChange(upTo: now.last, after: revision)
         // Nothing links to a change that only created its key (`PastChange.Flags.creates`).
         let since = contents.history.change(at: position)?.since ?? now.modified
-        if since > revision, let created = contents.record(at: since, now) {
-            guard visit(KeyChange(key: key, revision: since, now: KeyEntry(created))) else { return }
+        if since > revision, let created = contents.pastRecord(at: since, now) {
+            guard visit(KeyChange(key: key, revision: since, now: created.entry)) else { return }
         }
         while position < contents.history.end, let past = contents.history.change(at: position) {
             if let change = change(at: position, withBefore: withBefore), !visit(change) { return }
@@ -96,17 +104,17 @@ extension Keyspace {
         guard let change = contents.history.change(at: position) else { return nil }
         let key = contents.history.withKey(of: change, at: position) { Bytes(copying: $0) }
         // A `LongEntry` may have linked it to a change that this version does not have.
-        let now: Record? =
+        let now: KeyEntry? =
             if change.flags.contains(.creates) {
-                contents.record(for: key, at: change.revision)
+                contents.pastRecord(for: key, at: change.revision)?.entry
             } else if change.next != 0, change.next < contents.history.end {
-                contents.record(before: change.next, of: key)
+                contents.history.record(before: change.next) { _ in contents.map.record(for: key)?.cell }?.entry
             } else {
-                change.flags.contains(.deletes) ? nil : contents.map.record(for: key)
+                change.flags.contains(.deletes) ? nil : contents.map.record(for: key).map { KeyEntry($0) }
             }
         guard now != nil || change.flags.contains(.existed) else { return nil }
-        let before = withBefore ? change.record(contents.history.heldCell(at: position), successor: now.map { $0.value }) : nil
-        return KeyChange(key: key, revision: change.revision, now: now.map { KeyEntry($0) }, before: before.map { KeyEntry($0) })
+        let before = withBefore ? change.entry(contents.history.heldCell(at: position), successor: now, meter: rebuilds) : nil
+        return KeyChange(key: key, revision: change.revision, now: now, before: before)
     }
 }
 

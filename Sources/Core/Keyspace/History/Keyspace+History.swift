@@ -99,33 +99,33 @@ extension KeyspaceContents {
 
     /// What a key was at a revision that is not compacted; nil when it did not exist. O(log n), and a little for every 256 changes
     /// that the key has seen since.
-    func record(for key: Bytes, at revision: UInt64) -> Record? {
-        record(at: revision, map.record(for: key) ?? history.deleted.record(for: key))
+    func pastRecord(for key: Bytes, at revision: UInt64) -> PastRecord? {
+        pastRecord(at: revision, map.record(for: key) ?? history.deleted.record(for: key))
     }
 
     /// The same from what is known of the key now: its record, or its tombstone.
-    /// Unless it `needsValue`, the record may lack its value.
-    func record(at revision: UInt64, _ now: Record?, needsValue: Bool = true) -> Record? {
+    func pastRecord(at revision: UInt64, _ now: Record?) -> PastRecord? {
         guard let now else { return nil }
-        guard now.modified > revision else { return now.version == 0 ? nil : now }
-        guard let (change, position) = history.change(holding: revision, upTo: now.last) else { return nil }
-        if !needsValue, change.flags.contains(.isDelta) { return change.record(now.key) }
+        guard now.modified > revision else { return now.version == 0 ? nil : PastRecord(now) }
+        guard let (_, position) = history.change(holding: revision, upTo: now.last) else { return nil }
         return history.record(before: position) { _ in now.cell }
     }
 
     /// Visits as the other one does: keys that stand at `start` or behind it, and behind `key`.
-    func forEach(from start: Bytes, after key: Bytes?, at revision: UInt64, _ visit: (_ now: Record) -> Bool) {
-        if let key, start <= key { return forEach(after: key, at: revision, visit) }
-        if let now = map.record(for: start) ?? history.deleted.record(for: start), !visit(now) { return }
-        forEach(after: start, at: revision, visit)
+    func forEach(from start: Bytes, after key: Bytes?, at revision: UInt64, deletedAfter: UInt64, _ visit: (_ now: Record) -> Bool) {
+        if let key, start <= key { return forEach(after: key, at: revision, deletedAfter: deletedAfter, visit) }
+        if let now = map.record(for: start) ?? history.deleted.record(for: start) {
+            if now.version > 0 || now.modified > deletedAfter, !visit(now) { return }
+        }
+        forEach(after: start, at: revision, deletedAfter: deletedAfter, visit)
     }
 
     /// Visits the keys behind `key` (nil: all) that may have existed at a revision, in order, until `visit` says false. It gets what is
-    /// known of each now: its record or its tombstone.
-    func forEach(after key: Bytes?, at revision: UInt64, _ visit: (_ now: Record) -> Bool) {
+    /// known of each now: its record or its tombstone. Keys that were deleted through revision `deletedAfter` cost next to nothing.
+    func forEach(after key: Bytes?, at revision: UInt64, deletedAfter: UInt64, _ visit: (_ now: Record) -> Bool) {
         guard revision < self.revision else { return map.forEach(after: key, visit) }
         // Keys that are deleted by now stand between the others.
-        var deleted = Cursor(history.deleted, after: key)
+        var deleted = Cursor(history.deleted, after: key, modifiedAfter: deletedAfter)
         func visitDeleted(before end: Record?) -> Bool {
             while let tombstone = deleted.next(before: end) {
                 guard visit(tombstone) else { return false }
@@ -146,17 +146,22 @@ private struct Cursor {
     private static let batchSize = 32
 
     private let map: OrderedMap
+    private let revision: UInt64
     private var after: Bytes?
     private var ahead: ArraySlice<Record> = []
     private var isAtEnd = false
 
-    init(_ map: OrderedMap, after key: Bytes?) { (self.map, after) = (map, key) }
+    init(_ map: OrderedMap, after key: Bytes?, modifiedAfter revision: UInt64) {
+        self.map = map
+        self.revision = revision
+        after = key
+    }
 
     /// The next record, if its key stands before that of `end` (nil: the end of all keys).
     mutating func next(before end: Record?) -> Record? {
         if ahead.isEmpty, !isAtEnd {
             var batch: [Record] = []
-            map.forEach(after: after) {
+            map.forEach(after: after, modifiedAfter: revision) {
                 batch.append($0)
                 return batch.count < Self.batchSize
             }

@@ -40,18 +40,23 @@ extension KeyspaceContents {
     }
 
     /// Answers a get, a strlen or keys as of a revision. `budget`: how many more keys it may look at; it gets smaller by those that
-    /// it did look at, which are the same in every member.
+    /// it did look at, which are the same in every member if `isLogged`. `rebuilt` grows by the bytes that it rebuilds.
     func read(
-        _ operation: Operation, asOf revision: UInt64, at number: Int, tellsHistory: Bool, _ budget: inout Int
+        _ operation: Operation, asOf revision: UInt64, at number: Int, tellsHistory: Bool, isLogged: Bool, _ budget: inout Int,
+        rebuilt: inout Int
     ) throws(OperationFailure) -> OperationResult {
         if let reason = objection(to: revision) { throw OperationFailure(operation: number, reason: reason) }
         budget -= Condition.pastCost
         guard budget >= 0 else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
         switch operation {
-        case .get(let key): return .value(record(for: key, at: revision), tellsHistory)
-        case .strlen(let key): return .length(record(for: key, at: revision)?.length ?? 0)
+        case .get(let key):
+            let found = pastRecord(for: key, at: revision)
+            rebuilt += found?.deferred?.cost ?? 0
+            return .value(found?.rebuilt(), tellsHistory)
+        case .strlen(let key): return .length(pastRecord(for: key, at: revision)?.length ?? 0)
         case .keys(let prefix, let startAfter, let limit):
             var scan = KeyScan(.prefix(prefix), startAfter: startAfter, limit: limit, at: revision)
+            scan.isLogged = isLogged
             let keys = scan.nextKeys(in: self, maxKeys: Outcome.keysCeiling, maxBytes: Outcome.resultCeiling, &budget)
             guard scan.isFinished else { throw OperationFailure(operation: number, reason: budget > 0 ? .resultTooLarge : .looksTooMuch) }
             return .keys(keys)

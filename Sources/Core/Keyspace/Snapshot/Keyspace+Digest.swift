@@ -82,8 +82,10 @@ extension FrozenKeyspace {
     /// The digest of all keys as they were at a revision that is not compacted: the same in every member. O(keys).
     public func digest(at revision: UInt64) -> UInt64 {
         var digest: UInt64 = 0
-        contents.forEach(after: nil, at: revision) { now in
-            digest ^= contents.record(at: revision, now)?.digest ?? 0
+        contents.forEach(after: nil, at: revision, deletedAfter: revision) { now in
+            guard let found = contents.pastRecord(at: revision, now) else { return true }
+            rebuilds.charge(found.deferred?.cost ?? 0)
+            digest ^= found.rebuilt().digest
             return true
         }
         return digest

@@ -10,6 +10,8 @@ public struct KeyScan: Sendable {
     /// How many keys it may still give.
     public private(set) var remaining: UInt64
     public private(set) var isFinished = false
+    /// The scan is part of an entry, which is charged for every deleted key that is not compacted (`FrozenPrices.swift`).
+    var isLogged = false
     /// A count by turnover that is under way: the pieces of history still to read, and the net creations in the others.
     private var tally: (unread: Range<Int>, created: Int)?
 
@@ -41,9 +43,7 @@ public struct KeyScan: Sendable {
     ///
     /// `budget`: how many keys of the past it may look at. Those that it has looked at are taken off. Compacted tombstones must have no
     /// effect, not even when the budget is used up: one member has swept them and another has not.
-    mutating func next(
-        in contents: KeyspaceContents, maxKeys: Int, maxBytes: Int, needsValues: Bool = true, _ budget: inout Int, _ take: (Record) -> Int
-    ) {
+    mutating func next(in contents: KeyspaceContents, maxKeys: Int, maxBytes: Int, _ budget: inout Int, _ take: (PastRecord) -> Int) {
         precondition(maxKeys > 0 && maxBytes > 0, "a slice of a scan holds at least one key")
         guard !isFinished else { return }
         let (start, end) = keys.bounds
@@ -52,15 +52,16 @@ public struct KeyScan: Sendable {
         var bytes = 0
         var ended = true
         var last: Bytes?
-        func add(_ record: Record) -> Bool {
-            guard record.isBefore(end) else { return false }
+        func add(_ record: Record) -> Bool { add(PastRecord(record)) }
+        func add(_ found: PastRecord) -> Bool {
+            guard found.record.isBefore(end) else { return false }
             guard count < most, bytes < maxBytes else {
                 ended = false
                 return false
             }
-            bytes += take(record)
+            bytes += take(found)
             count += 1
-            last = record.key
+            last = found.record.key
             return true
         }
         if revision == 0 {
@@ -70,15 +71,15 @@ public struct KeyScan: Sendable {
                 contents.map.forEach(from: start, add)
             }
         } else {
-            contents.forEach(from: start, after: after, at: revision) { [revision] now in
+            let deletedAfter = isLogged ? contents.history.compacted : revision
+            contents.forEach(from: start, after: after, at: revision, deletedAfter: deletedAfter) { [revision] now in
                 guard now.isBefore(end) else { return false }
-                guard now.version > 0 || now.modified > contents.history.compacted else { return true }
                 guard budget > 0 else {
                     ended = false
                     return false
                 }
                 budget -= 1
-                if let then = contents.record(at: revision, now, needsValue: needsValues) { return add(then) }
+                if let then = contents.pastRecord(at: revision, now) { return add(then) }
                 last = now.key
                 return true
             }
@@ -96,7 +97,7 @@ public struct KeyScan: Sendable {
         var budget = maxLooked
         guard PastCount(rest, at: revision, in: contents).method == .turnover else {
             let before = remaining
-            next(in: contents, maxKeys: maxLooked, maxBytes: .max, needsValues: false, &budget) { _ in 0 }
+            next(in: contents, maxKeys: maxLooked, maxBytes: .max, &budget) { _ in 0 }
             return Int(before - remaining)
         }
         var (unread, created) = tally ?? (contents.history.pieceIndices(after: revision), 0)
@@ -109,7 +110,8 @@ public struct KeyScan: Sendable {
     mutating func nextKeys(in contents: KeyspaceContents, maxKeys: Int, maxBytes: Int, _ budget: inout Int) -> [Bytes] {
         var keys: [Bytes] = []
         let isPast = revision != 0
-        next(in: contents, maxKeys: maxKeys, maxBytes: maxBytes, needsValues: false, &budget) { record in
+        next(in: contents, maxKeys: maxKeys, maxBytes: maxBytes, &budget) { found in
+            let record = found.record
             // A key of the past would keep the copy of its value.
             keys.append(isPast ? record.key.compacted() : record.key)
             return record.key.count

@@ -24,6 +24,8 @@ final class Node: @unchecked Sendable {
     @exclusivity(unchecked) private var recordsBelow = 0
     /// The bytes of all keys and values in or under this node.
     @exclusivity(unchecked) var cellBytes = 0
+    /// No record that `OrderedMap.update` has put in or under this node was modified later.
+    @exclusivity(unchecked) var newest: UInt64 = 0
 
     /// The most records of a leaf and children of a branch.
     static let capacity = 64
@@ -75,6 +77,7 @@ final class Node: @unchecked Sendable {
         children = other.children
         recordsBelow = other.recordsBelow
         cellBytes = other.cellBytes
+        newest = other.newest
     }
 
     var isLeaf: Bool { children.isEmpty }
@@ -91,6 +94,7 @@ final class Node: @unchecked Sendable {
     private func recount() {
         recordsBelow = children.reduce(0) { $0 + $1.recordCount }
         cellBytes = isLeaf ? records.cellBytes(in: records.indices) : children.reduce(0) { $0 + $1.cellBytes }
+        newest = isLeaf ? records.holdings.reduce(0) { max($0, $1.modified) } : children.reduce(0) { max($0, $1.newest) }
     }
 
     /// The first eight bytes behind the first `skip`, so that numbers stand in the order of the bytes; zeros stand
@@ -375,6 +379,7 @@ extension Node {
             recordsBelow += right.recordsBelow
         }
         cellBytes += right.cellBytes
+        newest = max(newest, right.newest)
         reindex()
     }
 }

@@ -94,17 +94,20 @@ struct OrderedMap: Sendable {
                 growth = record.cell.count - old.cell.count
                 node.cellBytes += growth
                 node.records[at] = record
+                node.newest = max(node.newest, record.modified)
                 return (old, nil)
             }
             let record = try make(nil)
             growth = record.cell.count
             node.cellBytes += growth
+            node.newest = max(node.newest, record.modified)
             key.withUnsafeBytes { node.insert(record, $0, at: at) }
             return (nil, node.splitIfOver(insertedAt: at))
         }
         let at = node.child(for: key)
         let (old, split) = try update(&node.children[at], key, &route, &growth, make)
         node.cellBytes += growth
+        node.newest = max(node.newest, node.children[at].newest, split?.right.newest ?? 0)
         route.prepend(at)
         if old == nil { node.noteRecords(1) }
         guard let split else { return (old, nil) }
@@ -269,6 +272,20 @@ struct OrderedMap: Sendable {
     /// Visits the records behind `key` (nil: all) in order, until `visit` says false.
     func forEach(after key: Bytes?, _ visit: (Record) -> Bool) {
         _ = Self.forEach(root, from: key, excluding: true, visit)
+    }
+
+    /// The same for the records that changed after a revision. It enters no node without one. Only for a map that `update` alone fills.
+    func forEach(after key: Bytes?, modifiedAfter revision: UInt64, _ visit: (Record) -> Bool) {
+        func descend(_ node: Node, after key: Bytes?) -> Bool {
+            guard node.newest > revision else { return true }
+            guard node.isLeaf else {
+                let first = key.map { node.child(for: $0) } ?? 0
+                return (first..<node.count).allSatisfy { descend(node.children[$0], after: $0 == first ? key : nil) }
+            }
+            let first = key.map { node.locate($0) }.map { $0.found ? $0.index + 1 : $0.index } ?? 0
+            return (first..<node.count).allSatisfy { node.records.holdings[$0].modified <= revision || visit(node.records[$0]) }
+        }
+        _ = descend(root, after: key)
     }
 
     private static func forEach(

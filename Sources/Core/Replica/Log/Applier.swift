@@ -105,7 +105,7 @@ struct Applier: ~Copyable {
     mutating func apply(
         _ entry: Entry, wantsResult: Bool, _ room: borrowing DiskRoom, _ core: inout ReplicaCore, into effects: inout ReplicaEffects
     ) -> Outcome? {
-        guard !core.keyspace.isLong(entry, leasedKeys: core.limits.leasedKeysPerTurn) else {
+        guard !core.keyspace.isLong(entry, leasedKeys: core.limits.leasedKeysPerTurn, rebuiltBytes: core.limits.mostRebuiltBytes) else {
             longEntry = LongEntry(entry, on: core.keyspace, wantsResult: wantsResult)
             longEntryBeganAt = core.now
             effects.longEntry = longEntry

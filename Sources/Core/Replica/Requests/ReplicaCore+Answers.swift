@@ -29,6 +29,10 @@ extension ReplicaCore {
         if let refusal = keyspace.refusal(for: command, limits: limits.keyspace) {
             return answer(request.id, size: 0, .failed(refusal), into: &effects)
         }
+        guard !keyspace.mayRebuild(moreThan: limits.mostRebuiltBytes, for: command) else {
+            budget[lane] -= limits.leastWorkOfLongRead
+            return answer(request.id, size: 0, .needsWorker, age: age, into: &effects)
+        }
         var work = 0
         answer(request.id, size: 0, .outcome(keyspace.read(command, work: &work)), age: age, into: &effects)
         budget[lane] -= lane == .longReads ? max(work, limits.leastWorkOfLongRead) : work

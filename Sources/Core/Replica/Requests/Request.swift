@@ -180,6 +180,8 @@ public struct Answer: Sendable {
         indirect case frozen(FrozenKeyspace)
         /// Consecutive entries; empty at the end of the log. `commitIndex` as the member knew it.
         case log([Entry], commitIndex: Index)
+        /// The read is allowed, and the store is fresh enough for it. But it rebuilds too many old values for a turn.
+        case needsWorker
         case leadershipTransferred
         case granted
         indirect case members(Configuration)

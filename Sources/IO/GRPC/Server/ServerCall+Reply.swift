@@ -1,3 +1,4 @@
+import Admission
 public import Base
 import CNGHTTP2
 
@@ -152,6 +153,7 @@ extension ServerCall {
         guard bytes > 0 else { return }
         queuedBytes -= bytes
         movedBytes += UInt64(progress.sent)
+        if progress.sent > 0 { session.seat.readAt = session.core.now }
         serverMethod?.statistics.sentBytes += progress.sent
         defer { account(sentPart: progress.sentPart, session) }
         guard heldBySource > 0 else { return countUnread(-bytes, session) }

@@ -18,7 +18,7 @@ extension Wire.Etcd {
     public static func encodeRangePart(_ entries: ArraySlice<KeyEntry>, after head: Bytes = Bytes()) -> Bytes {
         entries.withUnsafeBufferPointer { entries in
             var room = head.count
-            for place in entries.indices { room += entries[place].key.count + entries[place].value.size + 32 }
+            for place in entries.indices { room += entries[place].key.count + entries[place].valueSize + 32 }
             var writer = ByteWriter(capacity: room)
             writer.write(head)
             for place in entries.indices { entries[place].write(into: &writer) }
@@ -29,7 +29,10 @@ extension Wire.Etcd {
     /// How many bytes keys take in the answer to Range.
     public static func sizeInRange(_ entries: [KeyEntry]) -> Int {
         entries.withUnsafeBufferPointer { entries in
-            entries.indices.reduce(0) { $0 + size(ofBytes: entries[$1].etcdSize(valueBytes: entries[$1].value.forEtcd.count)) }
+            entries.indices.reduce(0) { total, place in
+                let valueBytes = entries[place].isList ? entries[place].value.forEtcd.count : entries[place].valueSize
+                return total + size(ofBytes: entries[place].etcdSize(valueBytes: valueBytes))
+            }
         }
     }
 }

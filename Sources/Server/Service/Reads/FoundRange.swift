@@ -2,16 +2,14 @@ import Base
 import Keyspace
 import Wire
 
-/// A page of a store, and how long its keys are in an answer. One thread at a time has it: a class, so that the loop never copies the page.
-public final class FoundRange: @unchecked Sendable {
+/// A page of a store, and how long its keys are in an answer. It is a class, so that the loop never copies the page.
+public final class FoundRange: Sendable {
     public let page: KeyPage
     /// The store's when the page was read.
     public let revision: UInt64
     public let size: Int
     /// Memory that the page holds beside the store's.
     public let heldBytes: Int
-    /// How many of its entries were handed out.
-    private var taken = 0
 
     public init(page: KeyPage, revision: UInt64, copiedBytes: Int = 0) {
         (self.page, self.revision) = (page, revision)
@@ -25,15 +23,13 @@ public final class FoundRange: @unchecked Sendable {
         Task.detached(priority: .background) { [page] in withExtendedLifetime(page) {} }
     }
 
-    public var isTaken: Bool { taken == page.entries.count }
-
-    /// The next entries, of about so many bytes.
-    public func takeNext(_ bytes: Int) -> ArraySlice<KeyEntry> {
+    /// The entries after the first `taken`, of about so many bytes.
+    public func next(_ bytes: Int, after taken: inout Int) -> ArraySlice<KeyEntry> {
         let first = taken
         page.entries.withUnsafeBufferPointer { entries in
             var size = 0
             while size < bytes, taken < entries.count {
-                size += entries[taken].key.count + entries[taken].value.size + 32
+                size += entries[taken].key.count + entries[taken].valueSize + 32
                 taken += 1
             }
         }

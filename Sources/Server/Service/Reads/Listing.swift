@@ -8,7 +8,7 @@ import Replica
 ///
 /// It holds only the keys that are still to be sent, so it needs no history, and writes to other keys cost it nothing.
 public final class Listing {
-    /// `entries` tell the size of each value without counting it, and `entriesAlone` have empty values.
+    /// `entries` tell only the size of each value (`KeyEntry.valueSize`), and `entriesAlone` have empty values.
     public enum Content: Sendable { case names, entries, entriesAlone, entriesWithValues, count }
 
     /// Holds what `Content` asks for. The first slice may be empty, and so may the last. A count has one slice.
@@ -16,6 +16,8 @@ public final class Listing {
         public var names: [Bytes] = []
         public var entries: [KeyEntry] = []
         public var count = 0
+        /// Memory that the entries hold beside the store's, for old values.
+        public var rebuiltBytes = 0
         public let revision: UInt64
         public let age: LocalAge?
         public var isFirst = true
@@ -45,7 +47,7 @@ public final class Listing {
 
     /// `isOneMessage`: the slices are parts of a single message, within which a client looks for no status.
     func begin(isOneMessage: Bool = false) {
-        if case .found(let found) = source { call.exchange.countUnsent(found.heldBytes) }
+        if case .found(let found, _, _) = source { call.exchange.countUnsent(found.heldBytes) }
         call.store.versions.whenTooOld(version) { [self] in
             if isOneMessage, !slice.isFirst { call.exchange.interrupt() }
             call.fail(call.readTooSlow)
@@ -81,28 +83,51 @@ public final class Listing {
         }
         guard !call.isClosed, call.exchange.hasRoom else { return }
         call.store.versions.noteProgress(of: version)
-        switch source {
-        case .version(let keyspace, let scan): read(keyspace, scan)
-        case .found(let found):
-            slice.entries = Array(found.takeNext(Self.sliceBytes))
-            slice.isLast = found.isTaken
-        case nil: return
+        guard let (next, rest) = nextSlice() else { return }
+        guard isSmall(next) || call.store.pacer.admitsPart(on: call) else {
+            isScheduled = true
+            return call.store.pacer.wait(for: call) { [self] in call.postpone(step) }
         }
+        slice = next
+        source = rest
         guard slice.isLast || !slice.isEmpty || slice.isFirst && content != .count else { return }
+        if content == .entriesWithValues {
+            slice.rebuiltBytes = slice.entries.deferredBytes
+            if slice.rebuiltBytes > 0 { rest.rebuilds.charge(slice.entries.rebuild()) }
+        }
         call.record.note(slice)
         each(slice)
-        (slice.names, slice.entries, slice.isFirst) = ([], [], false)
+        slice.names = []
+        slice.entries = []
+        slice.isFirst = false
     }
 
-    private func read(_ keyspace: FrozenKeyspace, _ scan: KeyScan) {
-        var scan = scan
-        switch content {
-        case .names: slice.names = keyspace.keys(&scan, maxKeys: Self.sliceKeys, maxBytes: Self.sliceBytes, maxLooked: Self.sliceKeys)
-        case .count: slice.count += keyspace.count(&scan, maxLooked: Self.sliceKeys)
-        case .entries, .entriesAlone, .entriesWithValues: slice.entries = keyspace.nextSlice(&scan, of: content)
+    /// Whether the slice may be sent without waiting for room in the member.
+    private func isSmall(_ slice: Slice) -> Bool {
+        guard slice.isLast else { return slice.isEmpty }
+        let withValues = content == .entriesWithValues
+        let entryBytes = slice.entries.reduce(0) { $0 + $1.key.count + (withValues ? $1.valueSize : 0) }
+        return slice.names.reduce(entryBytes) { $0 + $1.count } <= ResponsePacer.smallResponseBytes
+    }
+
+    /// The next slice, whose old values are not rebuilt, and the source of the slices after it.
+    private func nextSlice() -> (slice: Slice, rest: RangeSource)? {
+        var next = slice
+        switch source {
+        case .version(let keyspace, var scan):
+            switch content {
+            case .names: next.names = keyspace.keys(&scan, maxKeys: Self.sliceKeys, maxBytes: Self.sliceBytes, maxLooked: Self.sliceKeys)
+            case .count: next.count += keyspace.count(&scan, maxLooked: Self.sliceKeys)
+            case .entries, .entriesAlone, .entriesWithValues: next.entries = keyspace.nextSlice(&scan, of: content)
+            }
+            next.isLast = scan.isFinished
+            return (next, .version(keyspace, scan))
+        case .found(let found, let rebuilds, var taken):
+            next.entries = Array(found.next(Self.sliceBytes, after: &taken))
+            next.isLast = taken == found.page.entries.count
+            return (next, .found(found, rebuilds, taken: taken))
+        case nil: return nil
         }
-        slice.isLast = scan.isFinished
-        source = .version(keyspace, scan)
     }
 }
 

@@ -17,7 +17,14 @@ enum RangeSource: Sendable {
     /// Read piece by piece, in the order of the keys.
     case version(FrozenKeyspace, KeyScan)
     /// Found beforehand, because they had to be sorted or filtered.
-    case found(FoundRange)
+    case found(FoundRange, RebuildMeter, taken: Int)
+
+    var rebuilds: RebuildMeter {
+        switch self {
+        case .version(let keyspace, _): keyspace.rebuilds
+        case .found(_, let meter, _): meter
+        }
+    }
 
     /// Takes as long as the range is, if it is measured, sorted or filtered: not for the loop.
     static func open(
@@ -26,7 +33,8 @@ enum RangeSource: Sendable {
         guard query.order == nil, !query.isFiltered, query.content != .count else {
             let page = try keyspace.find(query)
             let found = FoundRange(page: page, revision: keyspace.revision, copiedBytes: keyspace.copiedBytes(of: page, for: query))
-            return (.found(found), try summary(count: page.count, hasMore: page.hasMore, keyspace, size: found.size))
+            let source = RangeSource.found(found, keyspace.rebuilds, taken: 0)
+            return (source, try summary(count: page.count, hasMore: page.hasMore, keyspace, size: found.size))
         }
         var counting = query
         counting.content = .count

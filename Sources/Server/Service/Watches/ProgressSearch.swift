@@ -17,7 +17,9 @@ extension Store {
                 var options = WatchOptions(by: gate.user(of: call), client: call.flow)
                 // A progress request belongs to a stream, and etcd's streams count up from 1.
                 options.stream = .max - id.rawValue
-                watches.tell(.begin(id, WatchRequest(keys), from: known + 1, options))
+                var request = WatchRequest(keys)
+                request.form.wantsValues = false
+                watches.tell(.begin(id, request, from: known + 1, options))
                 watches.tell(.progress(of: id, through: outcome.revision))
                 call.whenEnded { [watches] in watches.remove(id) }
             } catch {

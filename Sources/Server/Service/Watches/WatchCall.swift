@@ -72,7 +72,7 @@ private final class WatchCall: WatchListener {
         var isPaced = false
         func hasRoom() -> Bool {
             guard exchange.hasRoom(forBytes: shared.changeBytes) else { return false }
-            isPaced = !watches.pacer.admits(shared.changeBytes, on: call)
+            isPaced = !call.store.pacer.admits(shared.changeBytes, on: call)
             return !isPaced
         }
         switch stream.hear(news, for: &feed, hasRoom: hasRoom(), isWritable: true) {
@@ -80,7 +80,7 @@ private final class WatchCall: WatchListener {
         case .pause(let input):
             watches.tell(input)
             let resume = { [self] in stream.resume().forEach(watches.tell) }
-            if isPaced { watches.pacer.wait(for: call, then: resume) } else { exchange.whenRoom(resume) }
+            if isPaced { call.store.pacer.wait(for: call, then: resume) } else { exchange.whenRoom(resume) }
         case .changes, .large, .progress, .commonProgress:
             watches.sentEvents += news.changes.count
             send(shared)

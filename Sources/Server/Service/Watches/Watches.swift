@@ -57,7 +57,6 @@ public final class Watches {
     /// The most that a watch with short keys takes.
     private static let bytesPerWatch = 1 << 10
 
-    public let pacer: EventPacer
     private let engine: Engine
     private let ledger: Ledger
     private let load: LoadMeter
@@ -74,9 +73,10 @@ public final class Watches {
     /// Runs before all watches are ended, for an API whose streams carry many.
     public var onEndAll: () -> Void = {}
 
-    init(_ engine: Engine, _ ledger: Ledger, _ load: LoadMeter, on loop: Loop) {
-        (self.engine, self.ledger, self.load) = (engine, ledger, load)
-        pacer = EventPacer(loop, ledger)
+    init(_ engine: Engine, _ ledger: Ledger, _ load: LoadMeter) {
+        self.engine = engine
+        self.ledger = ledger
+        self.load = load
     }
 
     /// Takes a place, which `remove` gives back. The listener hears nothing until its watch begins.
