@@ -72,6 +72,7 @@ package struct DataDirectory: Sendable {
         }
         let names = try files.foreignNames()
         facts.foreignName = names.contains(where: RemovedData.isFolder) ? nil : names.first
+        facts.hasDataSetAside = try !removedFolders().isEmpty
         facts.identity = try Storage.identity(in: files)
         facts.hasSpentForce = forcedMarker.exists
         facts.committed = ShortLog.committed(in: path)
@@ -82,7 +83,7 @@ package struct DataDirectory: Sendable {
         return facts
     }
 
-    private static func milliseconds(_ time: timespec) -> UInt64 {
+    static func milliseconds(_ time: timespec) -> UInt64 {
         UInt64(min(max(time.tv_sec, 0), 1 << 37) * 1_000 + time.tv_nsec / 1_000_000)
     }
 

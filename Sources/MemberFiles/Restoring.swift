@@ -2,9 +2,11 @@ public import Archive
 import Disk
 import Base
 import Consensus
+import Files
 import Glibc
 public import Keyspace
 import LogFormat
+import Node
 import Platform
 import Start
 import Storage
@@ -38,13 +40,17 @@ public struct Restoring: Sendable {
     ///   - source: the old cluster; 0 if it is not known.
     ///   - lineage: that of the old cluster, if its directory has recorded one.
     ///   - archived: what was restored from an archive.
-    public init(name: String, address: String, behind index: Index, of source: ClusterID, lineage: Lineage?, archived: Restoration?) {
+    ///   - dataMs: the latest time at which the old cluster is known to have run.
+    public init(
+        name: String, address: String, behind index: Index, of source: ClusterID, lineage: Lineage?, archived: Restoration?, dataMs: UInt64
+    ) {
         member = MemberID(UInt64.random(in: 1 ... .max))
         self.name = name
         self.address = address
         base = RestoredCluster.base(behind: index, nowMs: wallMilliseconds())
         cluster = archived?.parentage.child(salt: .random(in: 1 ... .max)) ?? Self.configuration(member, name, address).clusterID
-        let child = (archived?.lineage ?? lineage ?? Lineage()).child(of: source, after: base)
+        var child = (archived?.lineage ?? lineage ?? Lineage()).child(of: source, after: base)
+        child.postpone(past: dataMs, atMs: wallMilliseconds())
         record = source == 0 ? nil : StartRecord(cluster: cluster, lineage: child)
         followCode = FollowCode(cluster, replacing: source)
     }
@@ -52,6 +58,13 @@ public struct Restoring: Sendable {
     /// What a stopped member of that cluster has recorded in its folder.
     public static func lineage(of cluster: ClusterID, in folder: String) -> Lineage? {
         StartRecord(in: folder).flatMap { $0.cluster == cluster ? $0.lineage : nil }
+    }
+
+    /// When a stopped member last wrote to its log, or recorded that its cluster was active.
+    public static func lastActiveMs(in folder: String) -> UInt64 {
+        let segments = ((try? DiskPath(folder).fileNames()) ?? []).filter { if case .segment? = DiskFile(name: $0) { true } else { false } }
+        let modified = segments.compactMap { MarkerFile($0, in: folder).modificationTime }.map(DataDirectory.milliseconds)
+        return max(modified.max() ?? 0, StartRecord(in: folder)?.activeMs ?? 0)
     }
 
     private static func configuration(_ member: MemberID, _ name: String, _ address: String) -> Configuration {
@@ -63,15 +76,16 @@ public struct Restoring: Sendable {
         return lstat(path, &status) == 0
     }
 
-    /// Why nothing can be restored to `path`; nil when it is missing or an empty directory.
+    /// Why nothing can be restored to `path`; nil when it is missing, empty, or has only a member that never found a cluster.
     public static func objection(to path: String) -> String? {
-        guard exists(trimmed(path)) else { return nil }
+        guard exists(trimmed(path)) else { return Folder.objection(toMaking: path) }
         do { return objection(to: try RealDirectory(path: path), at: path) } catch { return "\(error)" }
     }
 
     private static func objection(to directory: RealDirectory, at path: String) -> String? {
         do throws(DiskError) {
-            let names = try directory.foreignNames() + directory.list().map(\.file.name)
+            var names = try directory.foreignNames() + directory.list().map(\.file.name)
+            if blankMember(in: path) != nil { names.removeAll { DiskFile(name: $0) != nil || $0 == "member" || $0 == "fixtures" } }
             // The directory is locked, so a draft in it is that of a restore that was killed.
             if names == [draftName] { return nil }
             if names.contains(draftName) { return "\(path) holds an interrupted restore: empty it and restore again" }
@@ -79,6 +93,23 @@ public struct Restoring: Sendable {
         } catch {
             return "\(path): \(error.call) failed: \(error.message)"
         }
+    }
+
+    /// The layout of a member that has no data. One that has waited beside its archive leaves such files.
+    private static func blankMember(in path: String) -> DirectoryLayout? {
+        guard let found = try? DirectorySurvey(path).contents(), found.etcd == .absent, !found.hasGuard else { return nil }
+        if found.flat == .blank, found.nested == .absent { return .flat }
+        return found.flat == .absent && found.nested == .blank ? .nested : nil
+    }
+
+    private static func discardBlankMember(in root: RealDirectory, at path: String) throws {
+        guard let layout = blankMember(in: path) else { return }
+        let survey = DirectorySurvey(path)
+        let folder = survey.path(of: layout).description
+        try survey.record(of: layout).discard(layout == .flat ? root : RealDirectory(path: folder))
+        guard layout == .nested else { return }
+        rmdir(folder)
+        rmdir(Folder.parent(of: folder))
     }
 
     private static let draftName = "restoring"
@@ -92,6 +123,7 @@ public struct Restoring: Sendable {
         if Self.exists(path) {
             do { existing = try RealDirectory(path: path) } catch { throw .directory(error) }
             if let existing, let objection = Self.objection(to: existing, at: path) { throw .usage(objection) }
+            if let existing { try StartFailure.catching { try Self.discardBlankMember(in: existing, at: path) } }
         }
         let draft = path + (existing == nil ? "." : "/") + Self.draftName
         let directory = try open(draft: draft)

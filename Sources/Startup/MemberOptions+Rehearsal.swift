@@ -21,6 +21,7 @@ extension MemberOptions {
             throw .usage("--data-dir \(dataDirectory) has no member data but contains other files, such as '\(name)': choose an empty one")
         }
         try checkFirstAddress(of: name ?? "n1")
+        if let objection = startSettings.objection(toFoundingAloneAs: name ?? "n1") { throw .usage(objection) }
     }
 
     private func checkExistingDirectory() throws(StartFailure) {

@@ -4,6 +4,7 @@ import Base
 import Consensus
 import Disk
 import EventLoop
+import Files
 import Keyspace
 import LogFormat
 import Logging
@@ -14,11 +15,11 @@ import Server
 import Start
 import Storage
 
-// When every member is empty under `--bootstrap auto`.
+// Before an empty member founds a cluster.
 extension Startup {
-    func inspect(_ directory: DataDirectory, for request: RestoreRequest) async throws(StartFailure) -> (ArchiveContents, String?) {
+    func inspect(_ directory: DataDirectory, for request: RestoreRequest?) async throws(StartFailure) -> (ArchiveContents, String?) {
         try await offLoop { [source = options.archive] in
-            let isMissing = source?.url.directory.map { !DiskPath($0).isFolder } ?? false
+            let isMissing = source?.url.directory.map(Folder.isMissing) ?? false
             let contents = isMissing ? .missing : source.map { ArchiveContents(of: $0.archive, for: request) } ?? .nothing
             return (contents, try directory.removedFolders().last?.description)
         }

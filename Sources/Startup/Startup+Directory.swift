@@ -1,7 +1,9 @@
 import Archive
+import ArchiveStores
 import Base
 import Consensus
 import Disk
+import Files
 import LogFormat
 import Logging
 import MemberFiles
@@ -27,7 +29,11 @@ extension Startup {
     }
 
     func create(_ identity: Identity, in directory: RealDirectory) async throws(StartFailure) -> Recovered {
-        let recovered = try await offLoop { try Storage.make(identity, in: directory, salt: .random(in: 1 ... .max)) }
+        let recovered = try await offLoop { [root = options.dataDirectory] in
+            // A member that has set its data aside still uses the same archive. One whose files were deleted starts afresh.
+            if try !Folder.names(in: root).contains(where: RemovedData.isFolder) { DiskNeighbor(directory: root).forgetArchive() }
+            return try Storage.make(identity, in: directory, salt: .random(in: 1 ... .max))
+        }
         log.info("new member \(identity.name) in \(options.dataDirectory)", metadata: ["id": "\(identity.member)"])
         return recovered
     }

@@ -230,7 +230,7 @@ struct Command: ParsableCommand {
     /// This value holds the flags alone. `Settings` adds the environment and the file.
     func run() throws {
         do {
-            let arguments = Array(CommandLine.arguments.dropFirst())
+            let arguments = Array(Program.arguments.dropFirst())
             let settings = try Settings(arguments: arguments, environment: ProcessInfo.processInfo.environment)
             try Self.launch(settings, Invocation(checksConfig: checkConfig, printsConfig: printConfig))
         } catch let failure as SettingsFailure {
@@ -249,7 +249,9 @@ struct Command: ParsableCommand {
             // Bitnami's chart sets the variable too, but has no automatic membership.
             let isInChart = options.membership.start == .auto && ProcessInfo.processInfo.environment["MY_POD_NAME"] != nil
             options.recovery.choice.deployment = isInChart ? .chart : .variables
+            options.isNamedEtcd = true
         }
+        options.membership.emptyList = settings.emptyList ?? invocation.emptyList
         options.recovery.etcdOnly = invocation.etcdOnly
         invocation.warnings += warnings
         do throws(StartFailure) {
@@ -281,7 +283,8 @@ struct Command: ParsableCommand {
         (options.followsMemoryLimit, options.replicaLimits.allocatorPageBytes) = (merged.memory == nil, allocatorPageBytes())
         options.releaseFreeMemory = releaseFreeMemory
         let unknown = settings.ignoredVariables.map { "\($0) is not a known setting and is ignored" } + settings.leftovers
-        let password = options.rootPassword.flatMap { strayWhiteSpace(in: $0, from: merged.rootPasswordFile ?? "") }
+        let password =
+            options.rootPasswordProblem ?? options.rootPassword.flatMap { strayWhiteSpace(in: $0, from: merged.rootPasswordFile ?? "") }
         return (
             merged, options,
             unknown + [options.memoryWarning, password, options.listeners.peerSecret?.warning].compactMap { $0 }

@@ -13,6 +13,8 @@ struct Invocation {
     /// Replaces the exit code of every failure.
     var failureCode: Int32?
     var etcdOnly = EtcdOnlyFeatures()
+    /// See `EtcdSettings.emptyList`.
+    var emptyList: String?
 }
 
 /// Writes to standard error, before there is a log.

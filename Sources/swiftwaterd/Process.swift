@@ -17,6 +17,12 @@ enum Process {
         let log = Logger(label: "swiftwaterd")
         for notice in invocation.notices { log.notice("\(notice)") }
         for warning in invocation.warnings { log.warning("\(warning)") }
+        var options = options
+        options.refuseSetting = { [code = invocation.failureCode] problem in
+            log.critical("\(problem)")
+            lines.flush(within: Life.lastWords)
+            _exit(code ?? StartFailure.usage(problem).exitCode)
+        }
         raiseOpenFileLimit()
         returnFreedMemory()
         let thread = LoopThread(name: "member")
@@ -31,9 +37,10 @@ enum Process {
 
     /// Replaces this process by a new start of the same program, under the same process id. Returns only when that fails.
     static func startAgain() {
-        if let program = realpath("/proc/self/exe", nil) { execv(program, CommandLine.unsafeArgv) }
+        let arguments = SecretArguments.original.map { strdup($0) } + [nil]
+        if let program = realpath("/proc/self/exe", nil) { execv(program, arguments) }
         // An upgrade may have replaced the file.
-        execv("/proc/self/exe", CommandLine.unsafeArgv)
+        execv("/proc/self/exe", arguments)
     }
 
     /// `startAgain` bypasses a link, so the kernel names the process after the link's target, and `pgrep etcd` would miss it.

@@ -32,6 +32,13 @@ struct Setting {
     /// An empty value is mostly an unset shell variable, and the default would drop a protection or open another store.
     var refusesEmptyValue: Bool { restrictsAccess || Self.safeguards.contains(name) || name == "config" || name == "data-dir" }
 
+    /// See `NearMisses`.
+    var isVital: Bool { refusesEmptyValue || Self.memberLists.contains(name) || name == "bootstrap" }
+    /// The command line reads its variable too.
+    var isSharedWithClients: Bool { ["ca", "cert", "key", "archive-key-file"].contains(name) }
+
+    static let memberLists = ["initial-cluster", "initial-peer-urls"]
+
     private static let safeguards = [
         "cert", "key", "ca", "peer-cert", "peer-key", "peer-secret-file", "cipher-suites", "tls-min-version", "cluster-token",
         "root-password-file", "token-ttl", "audit-log", "audit-data", "archive", "archive-key-file", "archive-retention",

@@ -1,5 +1,7 @@
 import ArgumentParser
 import Base
+import Disk
+import Files
 
 /// What is wrong with the settings: a line for each mistake, which begins with where it stands.
 struct SettingsFailure: Error {
@@ -26,10 +28,13 @@ struct Settings {
     /// By name, the winner first.
     private var given: [String: [(value: Setting.Value, origin: String)]] = [:]
     private var mistakes: [String] = []
-    /// Variables with our prefix that mean nothing here, and resemble no setting.
+    /// Variables with our prefix that mean nothing here.
     private(set) var ignoredVariables: [String] = []
     /// Variables of settings that only a translation may set.
     private(set) var displacedVariables: [String] = []
+
+    /// The flag or variable that gives an empty list of members, if no other source has a list.
+    private(set) var emptyList: String?
 
     private static let commandLine = "the command line"
     static let etcdDefaults = "etcd's defaults"
@@ -44,7 +49,10 @@ struct Settings {
         } catch {
             mistakes += error.lines
         }
+        reviewUnknownVariables(environment)
         refuseEmptyValues(environment)
+        refuseClientVariables()
+        emptyList = findEmptyList(environment)
         guard mistakes.isEmpty else { throw SettingsFailure(lines: mistakes) }
     }
 
@@ -64,6 +72,7 @@ struct Settings {
             mistakes.append("\(setting.variable) restricts access, but has no effect under the name etcd: use --\(setting.name) instead")
         }
         add(source(environment: supplied))
+        reviewUnknownVariables(supplied)
         refuseEmptyValues(supplied)
         guard mistakes.isEmpty else { throw SettingsFailure(lines: mistakes) }
     }
@@ -128,21 +137,22 @@ struct Settings {
         return Source(value: { values[$0.name] }, origin: { _ in Self.commandLine })
     }
 
-    private mutating func source(environment: [String: String]) -> Source {
-        let ours = environment.filter { $0.key.hasPrefix(Setting.variablePrefix) && !$0.value.isEmpty }
+    private func source(environment: [String: String]) -> Source {
+        let values = environment.filter { !$0.value.isEmpty }
+        return Source(value: { $0.value(in: values) }, origin: \.variable)
+    }
+
+    private mutating func reviewUnknownVariables(_ environment: [String: String]) {
         let known = all.map(\.variable)
-        for variable in ours.keys.sorted() where !known.contains(variable) && !Self.belongsToOthers(variable) {
-            let mostEdits = variable.count - Setting.variablePrefix.count > 4 ? 2 : 1
-            let name = variable.dropFirst(Setting.variablePrefix.count).lowercased().replacing("_", with: "-")
-            let misspelt = nearest(to: name, among: all.map(\.name)).flatMap { $0.edits <= mostEdits ? $0.candidate : nil }
-            if let meant = misspelt ?? settingButForLastWord(of: name, among: all.map(\.name)) {
-                let advice = neverSuggested.contains(meant) ? "" : " Did you mean \(Setting.variable(for: meant))?"
-                mistakes.append("\(variable): unknown setting.\(advice)")
+        let nearMisses = NearMisses(prefix: Setting.variablePrefix, names: all.map(\.name), vital: all.filter(\.isVital).map(\.name))
+        let ours = environment.filter { $0.key.hasPrefix(Setting.variablePrefix) && !$0.value.isEmpty }
+        for variable in ours.keys.sorted() where !known.contains(variable) && !NearMisses.belongsToOthers(variable) {
+            if let mistake = nearMisses.mistake(in: variable, isSet: { given[$0] != nil && !isEtcdDefault($0) }) {
+                mistakes.append(mistake)
             } else {
                 ignoredVariables.append(variable)
             }
         }
-        return Source(value: { $0.value(in: ours) }, origin: \.variable)
     }
 
     /// An empty variable yields to any other source, so it matters only where there is none.
@@ -157,10 +167,34 @@ struct Settings {
         }
     }
 
-    /// The client's variables, and those that Kubernetes sets for each Service whose name begins with "swiftwater".
-    private static func belongsToOthers(_ variable: String) -> Bool {
-        variable.split(separator: "_").contains { $0 == "PORT" || $0 == "SERVICE" }
-            || ["ENDPOINTS", "TOKEN", "HISTORY", "MEMBER_DOMAIN"].contains(variable.dropFirst(Setting.variablePrefix.count))
+    /// A shell may have such a variable for a client, even of another cluster. If it names a copy of the member's own file, that applies.
+    private mutating func refuseClientVariables() {
+        for setting in all where setting.isSharedWithClients {
+            guard let values = given[setting.name], values.count == 2, values[0].origin == setting.variable,
+                case .string(let variable) = values[0].value, case .string(let own) = values[1].value, variable != own
+            else { continue }
+            // A pipe can be read only once.
+            let contents = [variable, own].compactMap { DiskPath($0).isFile ? try? File.contents(at: $0) : nil }
+            if contents.count == 2, contents[0] == contents[1] {
+                given[setting.name] = [values[1]]
+                continue
+            }
+            mistakes.append(
+                "\(setting.variable) is \(variable), but \(values[1].origin) sets '\(setting.name)' to \(own). Clients read this variable "
+                    + "too: unset it, or override the file with --\(setting.name)")
+        }
+    }
+
+    private func findEmptyList(_ environment: [String: String]) -> String? {
+        var found: String?
+        for name in Setting.memberLists {
+            switch given[name]?.first {
+            case nil: if environment[Setting.variable(for: name)] == "" { found = Setting.variable(for: name) }
+            case (.string(let text), _)? where text.listItems.isEmpty: found = "--\(name)"
+            default: return nil
+            }
+        }
+        return found
     }
 
     private mutating func source(file path: String) throws(SettingsFailure) -> Source {

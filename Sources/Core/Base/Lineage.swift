@@ -33,6 +33,19 @@ public struct Lineage: Sendable, Equatable {
         return child
     }
 
+    /// The clock's time, unless that is behind the data's. The old members would then seem to have outlived the fork. They may have
+    /// stored their last write a moment later than this copy.
+    public static func timeOfFork(after dataMs: UInt64, atMs wallMs: UInt64) -> UInt64 {
+        min(dataMs < wallMs ? wallMs : min(dataMs, timeLimit) + 1_000, timeLimit - 1)
+    }
+
+    /// Makes `begin` date the fork after the restored data, on whatever host the cluster first starts.
+    public mutating func postpone(past dataMs: UInt64, atMs wallMs: UInt64) {
+        guard !ancestors.isEmpty else { return }
+        let notBeforeMs = dataMs < wallMs ? dataMs : Self.timeOfFork(after: dataMs, atMs: wallMs) - 1
+        ancestors[0].forkMs = max(ancestors[0].forkMs, notBeforeMs)
+    }
+
     /// A cluster always begins after its parent, whatever the clock says.
     public mutating func begin(atMs wallMs: UInt64) {
         beganMs = max(wallMs, (ancestors.first?.forkMs ?? 0) + 1)

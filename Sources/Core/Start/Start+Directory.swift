@@ -49,6 +49,10 @@ extension Start {
             return nil
         }
         let identity = Identity(member: MemberID(max(dice.next(), 1)), name: settings.name ?? "n1")
+        if directory.destination == nil, let objection = settings.objection(toFoundingAloneAs: identity.name) {
+            verdict = .refuse(.usage(objection))
+            return nil
+        }
         // The check comes first, because the name may be the mistake.
         agenda += [.checkFirstFlags(identity.name, .done), .create(identity, .recovered)]
         return identity

@@ -33,8 +33,7 @@ extension Start {
     /// The record of a new cluster that continues `old` behind this entry. `dataMs`: it is known to be later than this now.
     mutating func successor(of old: StartRecord, after index: Index, dataMs: UInt64, as id: ClusterID? = nil) -> StartRecord {
         var new = StartRecord(cluster: id ?? ClusterID(max(dice.next(), 1)), lineage: old.lineage.child(of: old.cluster, after: index))
-        // Otherwise the old members seem to have outlived the fork. They may have stored their last write a moment later than this one.
-        let earliestMs = min(dataMs < wallMs ? wallMs : dataMs + 1_000, Lineage.timeLimit - 1)
+        let earliestMs = Lineage.timeOfFork(after: dataMs, atMs: wallMs)
         new.lineage.begin(atMs: max(earliestMs, old.activeMs + 1, (old.hold?.forkMs ?? 0) + 1))
         return new
     }

@@ -52,6 +52,8 @@ public struct Start: Sendable {
     var directory = DirectoryFacts()
     var place: StartPlace?
     var log: LogSummary?
+    /// When a founder next looks for earlier data.
+    var inspectAt = Instant.zero
 
     public init(_ settings: StartSettings, seed: UInt64) {
         self.settings = settings

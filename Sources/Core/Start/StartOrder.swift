@@ -24,6 +24,8 @@ public struct DirectoryFacts: Sendable {
     public var needsConversion = false
     /// A file of another program's.
     public var foreignName: String?
+    /// It has the folder of a removed member.
+    public var hasDataSetAside = false
     public var record: StartRecord?
     public var destination: Destination?
     /// The previous start had a force flag, and has left the marker at this path.

@@ -33,7 +33,12 @@ public struct StartSettings: Sendable {
     /// The archive's URL.
     public var archive: String?
     public var restoresArchive = false
+    /// The flag or variable that gives an empty list of members.
+    public var emptyList: String?
+    /// Why a new cluster would be open to anybody, or locked to everybody.
+    public var foundingFlaw: String?
     /// For messages.
+    public var archiveKeyFile: String?
     public var directory = "the data directory"
     public var version = ""
     public var limits = StartLimits()

@@ -25,8 +25,8 @@ public enum StartWork: Sendable {
     case discardDraft(WorkReply<Void>)
     /// Build the node with `Start.makeNode`.
     case load(WorkReply<Result<DataSummary, RecoveryFailure>>)
-    /// Look for data of earlier clusters: in the archive, and in the folder of a removed member.
-    case inspect(RestoreRequest, WorkReply<(archive: ArchiveContents, setAside: String?)>)
+    /// Look for data of earlier clusters: in the archive, and in the folder of a removed member. Nil: no automatic restore follows.
+    case inspect(RestoreRequest?, WorkReply<(archive: ArchiveContents, setAside: String?)>)
 
     // These leave a recovered log. Its summary is nil if the directory has no member.
 

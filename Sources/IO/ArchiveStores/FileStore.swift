@@ -4,7 +4,8 @@ import Files
 import Glibc
 import Synchronization
 
-/// A data directory that may share its file system with the archive, and the room that it needs to grow.
+/// A data directory that may share its file system with the archive, and the room that it needs to grow. It also remembers which
+/// archive its member has seen.
 public final class DiskNeighbor: Sendable {
     let directory: String
     private let bytes = Atomic(0)
@@ -14,6 +15,22 @@ public final class DiskNeighbor: Sendable {
     public var neededBytes: Int {
         get { bytes.load(ordering: .relaxed) }
         set { bytes.store(newValue, ordering: .relaxed) }
+    }
+
+    private var record: String { "\(directory)/.archive" }
+
+    public func forgetArchive() { unlink(record) }
+
+    fileprivate func remembers(_ root: String) -> Bool { (try? File.contents(at: record)) == Array(root.utf8) }
+
+    /// A failure must not stop the archive, and the next call tries again.
+    fileprivate func remember(_ root: String) {
+        guard !remembers(root) else { return }
+        let draftPath = "\(record)-\(hexadecimal(.random(in: 0...UInt64.max)))"
+        guard let draft = try? Draft(of: record, at: draftPath, mode: 0o600), (try? Bytes(utf8: root).withSpan(draft.write)) != nil else {
+            return
+        }
+        try? draft.commit()
     }
 }
 
@@ -84,11 +101,17 @@ final class FileStore: ObjectStore {
         try remove(drafts.filter { $0.facts.st_mtim.tv_sec < time(nil) - Self.draftLife }.map { "\(folder)/\($0.name)" })
     }
 
-    /// A root that vanishes has probably been unmounted. Created again, it would be on a disk that no other member sees.
+    /// A root that vanishes, also between two starts, has probably been unmounted. Created again, it would be on a disk that no
+    /// other member sees.
     private func checkRoot() throws(ArchiveError) {
-        if access(root, F_OK) == 0 { return hasSeenRoot.store(true, ordering: .relaxed) }
-        guard errno == ENOENT, hasSeenRoot.load(ordering: .relaxed) else { return }
+        if access(root, F_OK) == 0 { return noteRoot() }
+        guard errno == ENOENT, hasSeenRoot.load(ordering: .relaxed) || neighbor?.remembers(root) == true else { return }
         throw ArchiveError(.unavailable, "\(root) has vanished: mount it again, or create it to begin an empty archive")
+    }
+
+    private func noteRoot() {
+        hasSeenRoot.store(true, ordering: .relaxed)
+        neighbor?.remember(root)
     }
 
     /// The archive leaves a tenth of its file system free, up to 1 GiB, and what a data directory there needs besides.
@@ -127,7 +150,7 @@ final class FileStore: ObjectStore {
         guard access(path, F_OK) != 0 else { return }
         if path == root { try checkRoot() } else { try makeDirectory(Folder.parent(of: path)) }
         do { try Folder.make(path, mode: 0o700) } catch { throw ArchiveError(.unavailable, "cannot create \(error.path): \(error)") }
-        if path == root { hasSeenRoot.store(true, ordering: .relaxed) }
+        if path == root { noteRoot() }
     }
 
     private func sync(_ path: String) throws(ArchiveError) {

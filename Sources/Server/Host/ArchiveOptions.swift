@@ -3,6 +3,7 @@ import ArchiveStores
 public import Base
 import Consensus
 import EventLoop
+import Files
 import Logging
 import MemberFiles
 import Synchronization
@@ -16,7 +17,7 @@ public struct ArchiveOptions: Sendable {
 
     package let url: ArchiveURL
     private let current: Current
-    private let keyFile: String?
+    let keyFile: String?
     let neighbor: DiskNeighbor
     var limits = ArchiveLimits()
     /// With `--bootstrap auto`: restore the cluster if every member is empty.
@@ -34,6 +35,7 @@ public struct ArchiveOptions: Sendable {
         } catch {
             throw .usage(error.namesFlag ? "\(error)" : "--archive: \(error)")
         }
+        if let objection = self.url.directory.flatMap(Folder.objection) { throw .usage("--archive: \(objection)") }
     }
 
     /// With the newest valid key.

@@ -22,6 +22,7 @@ extension MemberOptions {
             (.foreignRevocations, clients?.hasForeignRevocations),
             (.foreignPeerRevocations, peers?.hasForeignRevocations),
             (.clientsPassAsPeers, doClientsPassAsPeers),
+            (.openListener, !openListeners.isEmpty),
         ]
         return AccessSettings(facts.filter { $0.holds == true }.map(\.setting))
     }

@@ -1,5 +1,6 @@
 public import Base
 import Consensus
+import Files
 public import Keyspace
 import MemberFiles
 import Platform
@@ -13,11 +14,15 @@ public struct MemberOptions: Sendable {
     /// Nil: the name in the data directory, or "n1".
     public var name: String?
     public var dataDirectory = "swiftwater-data"
+    /// It was started under the name `etcd`, so it needs no setting that etcd lacks.
+    public var isNamedEtcd = false
     public var recovery = RecoveryOptions()
     /// See `RootPassword`.
     public var rootPassword: Bytes?
     /// See `RootReset`.
     public var rootResetTag: String?
+    /// Ends the process with this message, if a setting proves unusable once the member knows its users.
+    public var refuseSetting: @Sendable (String) -> Void = { _ in }
     public var passwordHash = Password.Scheme.scrypt
     /// Where it serves clients and peers alike.
     public var listen = HostPort(host: "127.0.0.1", port: 7401)
@@ -104,6 +109,7 @@ public struct MemberOptions: Sendable {
             throw .usage("--name '\(name)' is not a valid name: use 1 to 253 letters, digits, '-', '_' or '.'")
         }
         guard !dataDirectory.isEmpty else { throw .usage("--data-dir is empty") }
+        if let objection = Folder.objection(toMaking: dataDirectory) { throw .usage("--data-dir: \(objection)") }
         guard parameters.areSensible else {
             throw .usage("--election-timeout must be at least twice --heartbeat")
         }

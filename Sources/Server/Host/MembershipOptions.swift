@@ -13,6 +13,8 @@ public struct MembershipOptions: Sendable {
     public var token = ""
     /// The alternative to `MemberOptions.initialCluster`.
     public private(set) var initialPeers: [Founder] = []
+    /// The flag or variable that gives an empty list of members.
+    public var emptyList: String?
     /// The addresses that `--join` and `--initial-cluster` give as https:// URLs.
     public var secureAddresses: [HostPort] = []
     public var peerURLs: [String] = []
@@ -59,6 +61,9 @@ extension MemberOptions {
         (settings.hasPeerListener, settings.isInPlaceOfEtcd) = (listeners.hasPeerListener, recovery.convertsEtcdData)
         (settings.archive, settings.restoresArchive) = (archive?.url.description, archive?.restores ?? false)
         (settings.directory, settings.version) = (dataDirectory, softwareVersion)
+        settings.archiveKeyFile = archive?.keyFile
+        settings.emptyList = membership.emptyList
+        settings.foundingFlaw = rootPasswordProblem ?? openListenerProblem
         return settings
     }
 

@@ -75,11 +75,16 @@ struct FirstMember {
     func make(
         of keyspace: consuming Keyspace, from source: RestoreSource, followed: String? = nil, _ format: OutputFormat
     ) throws(ToolError) -> Printed {
+        let dataMs = max(source.activeMs, source.timeMs)
         let restoring = Restoring(
-            name: name, address: address, behind: source.index, of: source.cluster, lineage: source.lineage, archived: source.archived)
+            name: name, address: address, behind: source.index, of: source.cluster, lineage: source.lineage, archived: source.archived,
+            dataMs: dataMs)
         let revision = followed == nil ? RevisionClock.revision(after: source.revision, at: source.timeMs, nowMs: wallMilliseconds()) : nil
         let (auth, space) = (keyspace.auth, keyspace.space)
         var remarks = source.remarks
+        if dataMs > wallMilliseconds() + 5_000 {
+            remarks.append("this host's clock is behind the data, of \(WallTime.text(dataMs)): if it is wrong, correct it before you start")
+        }
         if let revision, revision >= RevisionClock.exactLimit {
             remarks.append("revisions continue at \(revision): Lua clients such as APISIX round numbers of more than 14 digits")
         }
@@ -134,6 +139,8 @@ struct RestoreSource {
     var cluster: ClusterID = 0
     var lineage: Lineage?
     var archived: Restoration?
+    /// The latest wall time at which the old cluster is known to have run. The log's time skips outages.
+    var activeMs: UInt64 = 0
 
     var headline: String { "\(grouped(UInt64(keyCount))) keys at revision \(revision), from \(origin)" }
 
@@ -158,6 +165,7 @@ struct RestoreSource {
         origin = "cluster \(member.cluster) as of entry \(index)"
         cluster = member.cluster
         lineage = Restoring.lineage(of: member.cluster, in: path)
+        activeMs = Restoring.lastActiveMs(in: path)
         swap(&keyspace, &member.salvage.keyspace)
         (revision, keyCount, timeMs) = (keyspace.revision, keyspace.count, keyspace.logTimeMs)
     }
@@ -169,6 +177,7 @@ struct RestoreSource {
         revision = keyspace.revision
         keyCount = keyspace.count
         timeMs = backup.content.timeMs
+        activeMs = backup.head.takenMs
         self.remarks = remarks
         json = ("backup", backup.json)
     }

@@ -33,6 +33,11 @@ struct SourceArguments: ParsableArguments {
     ) throws(ToolError) -> RestoreSource {
         guard let point else { return try RestoreSource(source, bufferedNear: path, loss, into: &keyspace) }
         let found = try access.restore(source, to: point, in: program, into: &keyspace)
-        return RestoreSource(found, keyspace)
+        var restored = RestoreSource(found, keyspace)
+        // The old cluster has run beyond the restored point.
+        do { restored.activeMs = try access.open(source, in: program).lastMs(of: found.timeline) } catch {
+            throw ToolError(error, at: source)
+        }
+        return restored
     }
 }

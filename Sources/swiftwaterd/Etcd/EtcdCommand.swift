@@ -33,6 +33,7 @@ enum EtcdCommand {
         var invocation = Invocation(
             checksConfig: arguments.isOn("check-config"), printsConfig: arguments.isOn("print-config"), notices: translation.notices,
             warnings: translation.warnings, flagNames: Translation.flagNames, failureCode: 1, etcdOnly: etcd.etcdOnlyFeatures)
+        invocation.emptyList = etcd.emptyList
         if !settings.displacedVariables.isEmpty {
             invocation.notices.append("ignored in favour of etcd's settings: \(settings.displacedVariables.joined(separator: ", "))")
         }

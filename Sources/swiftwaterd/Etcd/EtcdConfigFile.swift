@@ -70,8 +70,8 @@ struct EtcdConfigFile {
         case .list(let items) where takesList: text = items.joined(separator: ",")
         default: throw failure(entry, takesList ? "takes a string or a list of strings" : "takes one value")
         }
-        // Only for auth-token does an empty string differ from the default.
-        guard !text.isEmpty || flag.name == "auth-token" else { return }
+        // Only for these does an empty string differ from the default.
+        guard !text.isEmpty || ["auth-token", "initial-cluster"].contains(flag.name) else { return }
         values.append(EtcdValue(flag: flag, spelling: entry.key, text: text, source: .file("\(path):\(entry.line)")))
     }
 

@@ -12,15 +12,17 @@ struct EtcdSettings {
         let pathVariable = variables.removeValue(forKey: "ETCD_CONFIG_FILE")
         let path = arguments["config-file"] ?? pathVariable
         isFromFile = path != nil
-        let given = arguments.values.filter(\.flag.isSetting) + read(variables)
-        guard let path else {
+        let (known, unknown) = read(variables)
+        let given = arguments.values.filter(\.flag.isSetting) + known
+        if let path {
+            let file = try EtcdConfigFile(path)
+            warnings += file.warnings
+            for value in file.values { try add(value) }
+            try displace(given, by: path)
+        } else {
             for value in given { try add(value) }
-            return
         }
-        let file = try EtcdConfigFile(path)
-        warnings += file.warnings
-        for value in file.values { try add(value) }
-        try displace(given, by: path)
+        try refuseNearMisses(among: unknown)
     }
 
     /// Nil if the flag is unset or empty.
@@ -34,6 +36,9 @@ struct EtcdSettings {
     func origin(_ name: String) -> String { self[name]?.origin ?? "--\(name)" }
     var dataDirectory: String { self["data-dir"]?.text ?? text("name") + ".etcd" }
 
+    /// The flag, variable or key that lists no members. An empty variable is unset, as in etcd.
+    var emptyList: String? { values.first { $0.flag.name == "initial-cluster" && $0.text.listItems.isEmpty }?.origin }
+
     /// Takes out the values that would prevent a start, so that the rest can be checked.
     mutating func removeRefused() -> [EtcdValue] {
         func isRefused(_ value: EtcdValue) -> Bool {
@@ -43,7 +48,7 @@ struct EtcdSettings {
         return values.filter(isRefused)
     }
 
-    private mutating func read(_ variables: [String: String]) -> [EtcdValue] {
+    private mutating func read(_ variables: [String: String]) -> (known: [EtcdValue], unknown: [String]) {
         var (known, unknown): ([EtcdValue], [String]) = ([], [])
         for (name, text) in variables.sorted(by: { $0.key < $1.key }) {
             let spelling = String(name.dropFirst(Self.variablePrefix.count).lowercased().map { $0 == "_" ? "-" : $0 })
@@ -55,7 +60,18 @@ struct EtcdSettings {
         }
         // Without their values: installers keep passwords in such variables.
         if !unknown.isEmpty { warnings.append("unrecognized environment variables are ignored: \(unknown.joined(separator: ", "))") }
-        return known
+        return (known, unknown)
+    }
+
+    private func refuseNearMisses(among variables: [String]) throws(EtcdFailure) {
+        guard !variables.isEmpty else { return }
+        let natives = ((try? Setting.all()) ?? []).filter(\.isVital).map(\.name)
+        let vital = EtcdFlag.all.filter {
+            $0.restrictsAccess || $0.name == "config-file" || $0.nativeNames.contains(where: natives.contains)
+        }
+        let nearMisses = NearMisses(prefix: Self.variablePrefix, names: EtcdFlag.all.map(\.name), vital: vital.map(\.name))
+        let mistakes = variables.compactMap { nearMisses.mistake(in: $0) { $0 == "config-file" ? isFromFile : self[$0] != nil } }
+        guard mistakes.isEmpty else { throw EtcdFailure(mistakes.joined(separator: "\n")) }
     }
 
     private mutating func add(_ value: EtcdValue) throws(EtcdFailure) {

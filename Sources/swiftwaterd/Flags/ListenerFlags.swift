@@ -28,6 +28,12 @@ struct ListenerFlags: ParsableArguments {
             valueName: "url,…"))
     var allowPlaintext: CommaList<ListenURL>?
 
+    @Option(
+        help: ArgumentHelp(
+            "The https:// listeners for clients that may be on non-loopback addresses without --ca or users. For trusted networks only.",
+            valueName: "url,…"))
+    var allowAnonymous: CommaList<ListenURL>?
+
     private static let socketPathBytes = 107
 
     func apply(to options: inout MemberOptions) throws(StartFailure) {
@@ -36,6 +42,7 @@ struct ListenerFlags: ParsableArguments {
         options.listeners.peers = listenPeer?.values ?? []
         options.listeners.metrics = listenMetrics?.values ?? []
         options.listeners.allowedPlaintext = allowPlaintext?.values ?? []
+        options.listeners.allowedAnonymous = allowAnonymous?.values ?? []
         for url in options.listeners.allButPeers + options.listeners.peers where url.socketPath?.utf8.count ?? 0 > Self.socketPathBytes {
             throw .usage("\(url): Linux limits a socket's path to \(Self.socketPathBytes) bytes")
         }

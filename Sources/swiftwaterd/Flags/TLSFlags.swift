@@ -93,6 +93,7 @@ struct TLSFlags: ParsableArguments {
         guard (cert == nil) == (key == nil) else { throw .usage("--cert and --key must be given together") }
         policy.trust = ca != nil ? .file : requireClientCert ? .system : .nobody
         policy.user = ignoreCertUser ? .nobody : .commonName
+        options.listeners.admitsAnonymous = policy.clientCertificates == .notRequested
         if cert == nil {
             options.listeners.selfSignedForClients = SelfSignedCertificate(with: files, policy: policy, days: autoTlsDays)
         } else {

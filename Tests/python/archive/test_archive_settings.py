@@ -85,7 +85,10 @@ def test_a_cluster_and_its_descendant_need_the_key_but_a_stranger_does_not(archi
     with archiving.restored(*key, flags=["--archive", archiving.url, *FAST]) as restored:
         health_says(restored, "uploads nothing")
     assert not list(archiving.archive.glob("*-plain-*"))
-    assert "-plain-" in archiving.cluster(*FAST)[0].wait_for_archive()["timeline"]
+    stranger, _ = archiving.cluster(*FAST, url=(archiving.directory / "own").as_uri())
+    stranger.stop()
+    stranger.resume(["--archive", archiving.url, *FAST])
+    assert "-plain-" in stranger.wait_for_archive()["timeline"]
 
 
 def test_a_member_without_an_archive_is_named_before_and_while_it_leads(archiving):

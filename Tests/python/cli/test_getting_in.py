@@ -79,7 +79,8 @@ def test_stray_white_space_in_a_secret_is_reported(rig, form, finding):
     (rig.directory / "secret").write_text(form.format("s" * 40))
     listeners = ["--listen-client", f"http://{free_address()}", "--listen-peer", f"https://{free_address()}"]
     for flags in ["--root-password-file"], [*listeners, "--peer-secret-file"]:
-        errors = rig.run(rig.binaries / "swiftwaterd", "--data-dir", "d", "--check-config", *flags, "secret", status=0).stderr
+        status = 64 if finding == "line break" and flags == ["--root-password-file"] else 0
+        errors = rig.run(rig.binaries / "swiftwaterd", "--data-dir", "d", "--check-config", *flags, "secret", status=status).stderr
         assert finding in errors if finding else "part of the secret" not in errors
 
 

@@ -1,6 +1,7 @@
 """A slip in the settings must not drop a protection or open another store. A start and --check-config share these checks."""
 
 import re
+import shutil
 
 import pytest
 from rig import OWN_NETWORK
@@ -27,6 +28,64 @@ def test_a_variable_that_differs_in_its_last_word_is_refused(rig, program):
         assert f"SWIFTWATER_{name}: unknown setting. Did you mean SWIFTWATER_{setting}?" in errors
 
 
+def test_a_near_miss_stops_a_member_only_while_its_setting_is_unset(rig):
+    slips = {
+        "SWIFTWATER": {
+            "DATADIR": "DATA_DIR",
+            "INITAL_CLUSTER": "INITIAL_CLUSTER",
+            "BOOTSTRAP_MODE": "BOOTSTRAP",
+            "AUDIT_FILE": "AUDIT_LOG",
+        },
+        "ETCD": {
+            "DATA_DRI": "DATA_DIR",
+            "INITIAL_CLUSTERS": "INITIAL_CLUSTER",
+            "INITIAL_CLUSTER_STATUS": "INITIAL_CLUSTER_STATE",
+            "CLIENT_CERT_AUHT": "CLIENT_CERT_AUTH",
+            "PEER_CERT_AUTH": "PEER_CLIENT_CERT_AUTH",
+        },
+    }
+    (rig.directory / "file").write_text("{data-dir: d, initial-cluster: 'n1=127.0.0.1:7401', bootstrap: all, audit-log: audit}")
+    settings = {
+        "SWIFTWATER": "--config file",
+        "ETCD": """--data-dir d --initial-cluster default=http://localhost:2380
+        --initial-cluster-state new --client-cert-auth=false --peer-client-cert-auth=false""",
+    }
+    for prefix, meant in slips.items():
+        command = [rig.binaries / "swiftwaterd", *(["etcd"] if prefix == "ETCD" else []), "--check-config"]
+        env = {f"{prefix}_{name}": "hunter2" for name in meant}
+        refused = rig.run(*command, env=env)
+        assert refused.returncode and "hunter2" not in refused.stderr
+        for name, setting in meant.items():
+            assert f"{prefix}_{name}: unknown setting. Did you mean {prefix}_{setting}?" in refused.stderr
+        warnings = rig.run(*command, *settings[prefix].split(), env=env, status=0).stderr
+        assert all(name in warnings for name in env)
+
+
+@pytest.mark.parametrize("program", [[], ["etcd"]])
+def test_the_variables_of_applications_and_installers_only_warn(rig, program):
+    ours = "URL CI KEYS KEY_PREFIX CA_BUNDLE MAX_RETRIES HTTP_TIMEOUT LOG_DIR TOKEN_FILE CLUSTER_NAME DATA_FORMAT HEARTBAET"
+    etcds = """CONF_FILE CONF_DIR ROOT_PASSWORD CA_FILE CLIENT_CERT CLUSTER_DOMAIN BASE_DIR VOLUME_DIR INIT_SNAPSHOTS_DIR ON_K8S DAEMON_USER
+        EXTRA_AUTH_FLAGS START_FROM_SNAPSHOT NEW_MEMBERS_ENV_FILE ENDPOINTS KEY CERT_DIR DATA_PORT CLIENT_URLS PEER_URLS CLIENT_CERT_PATH"""
+    names = [f"SWIFTWATER_{name}" for name in ours.split()] + [f"ETCD_{name}" for name in etcds.split() if program]
+    warnings = rig.run(rig.binaries / "swiftwaterd", *program, "--check-config", env=dict.fromkeys(names, "x"), status=0).stderr
+    assert all(name in warnings for name in names), warnings
+
+
+def test_a_clients_variable_does_not_replace_the_files_setting(rig):
+    Certificates(rig).member("n1")
+    (rig.directory / "key").write_text("0" * 64)
+    own = {"ca": "certs/ca.crt", "cert": "certs/n1.crt", "key": "certs/n1.key", "archive-key-file": "key"}
+    (rig.directory / "file").write_text("archive: file:///archive\n" + "".join(f"{name}: {path}\n" for name, path in own.items()))
+    variables = {name.upper().replace("-", "_"): path for name, path in own.items()}
+    code, errors = attempt(rig, "--config file", **dict.fromkeys(variables, "certs/ca.key"))
+    assert code == 64 and all(
+        re.search(f"SWIFTWATER_{name} is certs/ca.key, but file:.*{path}", errors) for name, path in variables.items()
+    )
+    assert attempt(rig, "--config file --ca certs/ca.crt", CA="other")[0] == 0
+    shutil.copy(rig.directory / "certs/ca.crt", rig.directory / "copy.crt")
+    assert attempt(rig, "--config file", CA="copy.crt", CERT="./certs/n1.crt")[0] == 0
+
+
 @pytest.mark.parametrize("program", ["", "etcd"])
 def test_the_variables_of_kubernetes_and_of_the_client_are_harmless(rig, program):
     names = """PORT SERVICE_HOST SERVICE_PORT_API HTTP_PORT ARCHIVE_SERVICE_HOST PEER_PORT_2380_TCP_ADDR ENDPOINTS TOKEN HISTORY ETCD_USER
@@ -39,9 +98,10 @@ def test_force_new_cluster_is_never_suggested(rig):
     lines = ["--config file", "--force-new-clustr", "--force-new-cluster-in", "--force-new-cluster-o", "etcd --forc-new-cluster",
              "etcd --force-new-cluster-in"]
     attempts = [attempt(rig, line) for line in lines]
-    attempts.append(attempt(rig, FORCE_NEW="1", FORCE_NEWCLUSTER="1", FORCE_NEW_CLUSTER_AT="n1"))
     for code, errors in attempts:
         assert code and not re.search("(?i)did you mean.*force", errors), errors
+    code, errors = attempt(rig, FORCE_NEW="1", FORCE_NEWCLUSTER="1", FORCE_NEW_CLUSTER_AT="n1")
+    assert code == 0 and errors.count("is ignored") == 3 and "mean" not in errors, errors
 
 
 @pytest.mark.parametrize("arguments, variable, status, choice", [
@@ -105,6 +165,49 @@ def test_a_plaintext_listener_beyond_loopback_must_be_named(rig, flags):
     assert attempt(rig, words + errors.split()[-2:])[0] == 0
 
 
+def test_an_empty_list_of_members_founds_no_cluster_of_one(rig):
+    (rig.directory / "file").write_text("initial-cluster: ''\n")
+    for arguments, variables in [
+        ("", {"INITIAL_CLUSTER": ""}),
+        ("--bootstrap auto", {"INITIAL_PEER_URLS": ""}),
+        ("--bootstrap majority --initial-peer-urls=,", {}),
+        ("etcd --initial-cluster=", {}),
+        ("etcd --config-file file", {}),
+    ]:
+        code, errors = attempt(rig, arguments, **variables)
+        assert code and "is empty, so this member would found" in errors, arguments
+    for arguments in "--join 127.0.0.1:1", "--initial-cluster n1=127.0.0.1:7401":
+        assert attempt(rig, arguments, INITIAL_CLUSTER="", INITIAL_PEER_URLS="") == (0, "")
+    rig.run(
+        rig.binaries / "swiftwaterd", "etcd", "--check-config", env={"ETCD_INITIAL_CLUSTER": "", "SWIFTWATER_INITIAL_CLUSTER": ""}, status=0
+    )
+
+
+@pytest.mark.parametrize("listener", ["--listen-client", "--listen-client unix://a --listen-client-http"])
+def test_a_new_cluster_is_not_open_to_anybody_over_tls(rig, listener):
+    Certificates(rig).member("n1")
+    (rig.directory / "password").write_text("secret\n")
+    flags = f"{listener} https://0.0.0.0:2379 --listen-peer http://127.0.0.1:2380 "
+    certificate = "--cert certs/n1.crt --key certs/n1.key "
+    assert attempt(rig, flags + "--auto-tls")[0] == 64
+    code, errors = attempt(rig, flags + certificate)
+    assert code == 64
+    for remedy in " ".join(errors.split()[-2:]), "--root-password-file password", "--ca certs/ca.crt", "--join 127.0.0.1:1":
+        assert attempt(rig, flags + certificate + remedy) == (0, "")
+    assert attempt(rig, flags.replace("0.0.0.0", "127.0.0.1") + certificate) == (0, "")
+    assert attempt(rig, "etcd --listen-client-urls https://0.0.0.0:1 --advertise-client-urls https://192.0.2.1:1 --auto-tls")[0] == 0
+
+
+def test_no_directory_is_made_for_a_path_that_a_shell_should_have_expanded(rig):
+    for arguments in "--data-dir ~/d", "etcd --data-dir $HOME/d", f"--archive file://{rig.directory}/$ENV":
+        code, errors = attempt(rig, arguments)
+        assert code and "only a shell expands" in errors, arguments
+    assert "only a shell expands" in rig.swiftwater("restore", "backup", "--data-dir=~/d", status=64).stderr
+    assert "only a shell expands" in rig.run(*OWN_NETWORK, rig.binaries / "swiftwater", "up", "--data-dir=~/d", status=64).stderr
+    (rig.directory / "~").mkdir()
+    assert attempt(rig, "--data-dir ~/d") == (0, "")
+
+
 def test_local_listeners_metrics_and_etcds_flags_need_no_permission(rig):
     assert attempt(rig, "--listen-client http://localhost:1,http://[::1]:2,unix://a --listen-metrics http://0.0.0.0:3") == (0, "")
     assert attempt(rig, "--listen 0.0.0.0:1 --allow-plaintext http://0.0.0.0:1") == (0, "")
@@ -114,6 +217,6 @@ def test_local_listeners_metrics_and_etcds_flags_need_no_permission(rig):
 
 def test_a_start_is_refused_before_it_makes_a_store(rig):
     (rig.directory / "empty").touch()
-    for words in "--config empty", "--listen-client http://0.0.0.0:2379":
+    for words in "--config empty", "--listen-client http://0.0.0.0:2379", "--data-dir ~/swiftwater-data":
         rig.run(*OWN_NETWORK, rig.binaries / "swiftwaterd", *words.split(), status=64)
-    assert not (rig.directory / "swiftwater-data").exists()
+    assert not list(rig.directory.rglob("swiftwater-data"))

@@ -1,4 +1,5 @@
 @_spi(Sabotage) public import Base
+import Keyspace
 import Replica
 
 /// A timeline that holds data, with what an automatic restore needs to know of it.
@@ -59,6 +60,21 @@ public struct RestoreRequest: Sendable {
 
 extension Archive {
     public func holdsData() throws(ArchiveError) -> Bool { try !branches().isEmpty }
+
+    /// Whether any timeline has had a key or has a user. One that needs another key may.
+    public func holdsUsedStore() throws(ArchiveError) -> Bool {
+        let all = try branches()
+        guard all.allSatisfy({ $0.isReadable && $0.end.revision <= 1 }) else { return true }
+        for branch in all {
+            var keyspace = Keyspace()
+            _ = try restore(plan(.latest, TimelineChoice(named: "\(branch.timeline)")), into: &keyspace) { _, _ in }
+            if keyspace.count > 0 || !keyspace.auth.users.isEmpty { return true }
+        }
+        return false
+    }
+
+    /// The time of the timeline's last entry or idle mark.
+    public func lastMs(of timeline: Timeline) throws(ArchiveError) -> UInt64 { try branch(timeline)?.lastMs ?? 0 }
 
     /// Refuses unless one timeline has every write of the owner's line, or the operator has chosen one. Nil for an empty archive.
     public func automaticRestore(for request: RestoreRequest) throws(ArchiveError) -> AutomaticRestore? {

@@ -74,10 +74,16 @@ public enum ArchiveContents: Sendable {
     /// Its directory does not exist, and may have failed to mount.
     case missing
 
-    /// Blocking.
-    public init(of archive: Archive, for request: RestoreRequest) {
-        do { self = try archive.holdsData() ? .data(obstacle: nil) : .nothing } catch { self = .unreadable(error) }
-        guard case .data = self else { return }
+    /// Blocking. Without a request, a cluster that was never used does not count. With one, its timeline would make every later
+    /// automatic restore ambiguous.
+    public init(of archive: Archive, for request: RestoreRequest?) {
+        do {
+            let hasData = try request == nil ? archive.holdsUsedStore() : archive.holdsData()
+            self = hasData ? .data(obstacle: nil) : .nothing
+        } catch {
+            self = .unreadable(error)
+        }
+        guard case .data = self, let request else { return }
         do { _ = try archive.automaticRestore(for: request) } catch { self = .data(obstacle: error) }
     }
 }

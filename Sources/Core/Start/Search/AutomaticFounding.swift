@@ -3,14 +3,6 @@ import Consensus
 import LogFormat
 import Node
 
-/// What is left of earlier clusters, in the archive or beside the member's files.
-enum EarlierData: Sendable, Equatable {
-    case nothing
-    case restorable
-    /// No cluster may be founded, for this reason.
-    case blocking(String, codes: [String] = [])
-}
-
 /// How an empty member with `--bootstrap auto` founds a cluster, joins one, or takes its own place again.
 ///
 /// It greets the others until one of them shows a configuration with its id, which a leader brings about (`Node+Applicants`). Until then
@@ -31,6 +23,7 @@ struct AutomaticFounding: FoundingRule {
 
     /// After each answer or greeting. The cluster may have grown beyond this member's list, and have a quorum without any listed member.
     static func review(_ search: inout ClusterSearch, caller: Hello?) {
+        guard search.settings.isAutomatic else { return }
         let name = search.own.name
         let counted = caller.flatMap {
             $0.configuration?.configuration[name: name] == nil || search.advertisement.contradicts($0) ? nil : $0
@@ -98,7 +91,7 @@ extension ClusterSearch {
 
     /// The codes are those of `Archive.automaticRestore`.
     var remediesForEarlierData: [Remedy] {
-        guard case .blocking(_, let codes) = earlier, objections.isEmpty else { return [] }
+        guard settings.isAutomatic, case .blocking(_, let codes) = earlier, objections.isEmpty else { return [] }
         return [codes.isEmpty ? .clearEarlierData : .chooseTimeline(codes: codes)]
     }
 

@@ -12,7 +12,10 @@ struct FoundingByAll: FoundingRule {
     /// When the last founder was met; `.never` while one is missing.
     private var completeAt = Instant.never
 
-    func introduce(_ hello: inout Hello, in search: ClusterSearch) { hello.founders = Founders(search.founders).texts }
+    func introduce(_ hello: inout Hello, in search: ClusterSearch) {
+        hello.founders = Founders(search.founders).texts
+        if search.abstains { hello.abstain() }
+    }
 
     mutating func decide(in search: ClusterSearch) -> ClusterSearch.Step {
         var complaints: [(contact: Roster.Contact, text: String)] = []
@@ -31,7 +34,8 @@ struct FoundingByAll: FoundingRule {
         // begin a different cluster than the others.
         completeAt = complaints.isEmpty && search.roster.haveAllAnswered ? min(completeAt, search.now) : .never
         guard completeAt != .never, search.roster.contacts.allSatisfy({ $0.answeredAt + Roster.pause >= completeAt }) else {
-            return .wait(for: complaints)
+            // A founder abstains until it has read its archive.
+            return .wait(for: complaints.filter { $0.contact.hello?.abstains != true || search.now >= search.beganAt + Self.patience })
         }
         let answers = search.roster.answers
         let members = search.founders.map { founder in
@@ -49,6 +53,7 @@ struct FoundingByAll: FoundingRule {
     private func meet(_ hello: Hello, as name: String, in search: ClusterSearch) -> ClusterSearch.Step {
         let identity = search.identity
         guard hello.name == name else { return .wait("is '\(hello.name)', not '\(name)': check --initial-cluster on both") }
+        guard !hello.abstains else { return .wait(Hello.abstention) }
         guard hello.features.pledge == nil else { return .wait("was started with a different --bootstrap") }
         guard hello.cluster != 0 || hello.features.conversion == nil else { return .wait("is converting etcd's data") }
         guard hello.features.record?.hold == nil else { return .wait("is held, with the data of a cluster that was replaced") }

@@ -21,6 +21,7 @@ struct FoundingByMajority: FoundingRule {
     func introduce(_ hello: inout Hello, in search: ClusterSearch) {
         hello.founders = search.listed.texts
         if search.token != nil { hello.features.pledge = search.pledge ?? "" }
+        if search.abstains { hello.abstain() }
         search.advertisement.add(to: &hello)
     }
 
@@ -34,7 +35,7 @@ struct FoundingByMajority: FoundingRule {
         return .wait(
             for: search.roster.contacts.compactMap { contact in
                 if let failure = contact.failure { return isPatient ? nil : (contact, "cannot be reached yet: \(failure.reason)") }
-                guard let hello = contact.hello, !settled.contains(hello) else { return nil }
+                guard let hello = contact.hello, !settled.contains(hello), !isPatient || !hello.abstains else { return nil }
                 return search.objection(to: hello, as: contact.name).map { (contact, $0) }
             })
     }
@@ -88,6 +89,7 @@ extension ClusterSearch {
         guard token != nil else { return "belongs to no cluster yet" }
         if advertisement.contradicts(hello) { return "was started with a different --cluster-token" }
         guard hello.name == name else { return "is '\(hello.name)', not '\(name)': check the list of founders on both" }
+        if hello.abstains { return Hello.abstention }
         if let difference = listed.difference(from: Founders(texts: hello.founders), there: hello.name) {
             return "has a different list of founders: \(difference)"
         }

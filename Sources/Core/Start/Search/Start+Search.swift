@@ -8,7 +8,12 @@ import Node
 extension Start {
     mutating func beginSearch(as identity: Identity) {
         guard let place else { preconditionFailure("a member listens before it looks for its cluster") }
-        phase = .searching(ClusterSearch(identity, at: place, settings, destination: directory.destination, now: now))
+        var search = ClusterSearch(identity, at: place, settings, destination: directory.destination, now: now)
+        if !settings.isAutomatic, settings.archive == nil, !directory.hasDataSetAside {
+            search.earlier = .nothing
+            inspectAt = .never
+        }
+        phase = .searching(search)
         let others = settings.founders.map(\.name).filter { $0 != identity.name }
         if let other = settings.join { report(.info("asking \(other) which cluster it belongs to")) }
         if settings.join == nil, !others.isEmpty { report(.info("waiting to meet \(others.joined(separator: ", "))")) }
@@ -25,7 +30,8 @@ extension Start {
         }
         let request = RestoreRequest(
             owner: sabotage == .restoresForeignTimeline ? nil : current.advertisement.owner, choice: settings.choice)
-        switch current.decide() {
+        let step = current.decide()
+        switch review(step, of: current) {
         case .wait(let complaint):
             let (cluster, remedies) = current.remedies
             if case .follow? = remedies.first {
@@ -35,7 +41,8 @@ extension Start {
             }
             orders += current.roster.calls(now: now).map { .greet($0, current.hello(to: 0)) }
         case .pledge(let pledged): agenda = [.rewrite(pledged, .recovered)]
-        case .inspect: agenda = [.inspect(request, WorkReply { $0.inspected($1.archive, setAside: $1.setAside) })]
+        case .inspect:
+            agenda = [.inspect(settings.isAutomatic ? request : nil, WorkReply { $0.inspected($1.archive, setAside: $1.setAside) })]
         case .refuse(let refusal):
             let (cluster, remedies) = current.remedies
             if !remedies.isEmpty { show(nil, remedies, for: cluster) }
@@ -75,25 +82,5 @@ extension Start {
         agenda = [.settle(identity, .recovered)] + (record.lineage == Lineage() ? [] : [.save(record, .done)])
         // A member with a leader asks nobody, so after a crash it might never learn its ancestry. Settling may move the record's file.
         if !record.lineage.ancestors.isEmpty { agenda.insert(.save(record, .done), at: 0) }
-    }
-
-    private mutating func inspected(_ contents: ArchiveContents, setAside folder: String?) {
-        let url = settings.archive ?? ""
-        let found: EarlierData =
-            switch contents {
-            case .nothing:
-                folder.map {
-                    .blocking(
-                        "\($0) may hold the last copy of an earlier cluster's data. Restore it, or move it away to start without data")
-                } ?? .nothing
-            case .missing: .blocking("the archive \(url) does not exist. Mount it, or create the directory for a new cluster")
-            case .data where !settings.restoresArchive:
-                .blocking(
-                    "every member is empty, but the archive \(url) holds data. To restore it, \(settings.archiveRestoreStep). To start "
-                        + "without data, name another archive")
-            case .data(let error?), .unreadable(let error): .blocking("cannot use the archive \(url): \(error)", codes: error.codes)
-            case .data(nil): .restorable
-            }
-        phase.search?.inspected(found)
     }
 }

@@ -10,6 +10,10 @@ public struct ListenerOptions: Sendable {
     public var metrics: [ListenURL] = []
     /// The listeners that other hosts may reach without TLS.
     public var allowedPlaintext: [ListenURL] = []
+    /// The listeners with TLS that other hosts may use without a certificate or a user.
+    public var allowedAnonymous: [ListenURL] = []
+    /// Client listeners with TLS ask for no certificate, because there is no authority.
+    public var admitsAnonymous = false
 
     /// The other listeners use `MemberOptions.credentials`.
     public var peerCredentials: CredentialStore?

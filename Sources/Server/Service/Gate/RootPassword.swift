@@ -39,11 +39,12 @@ struct RootPassword {
     private func step(with hash: Bytes, from known: Bytes) {
         let auth = store.engine.node.replica.auth
         guard auth[user: User.root]?.passwordHash ?? Bytes() == known else { return enforce() }
-        guard let change = auth.nextChange(toEnableWithRootHash: hash) else {
+        let change = auth.nextChange(toEnableWithRootHash: hash)
+        let resetTag = store.options.rootResetTag.flatMap { auth.hasResetRoot(tag: Bytes(utf8: $0)) ? nil : $0 }
+        if change != nil || resetTag != nil, let problem = store.options.rootPasswordProblem { return store.options.refuseSetting(problem) }
+        guard let change else {
             store.engine.requiresAuth = false
-            if let tag = store.options.rootResetTag, !auth.hasResetRoot(tag: Bytes(utf8: tag)) {
-                return RootReset(hash: hash, tag: tag, store: store, log: log).attempt()
-            }
+            if let resetTag { return RootReset(hash: hash, tag: resetTag, store: store, log: log).attempt() }
             guard hash != known else { return }
             log.warning(
                 """

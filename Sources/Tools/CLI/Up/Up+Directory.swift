@@ -28,6 +28,7 @@ struct DirectoryLock {
 
 /// Makes a directory and those it lies in.
 package func makeDirectory(_ path: String) throws(ToolError) {
+    if let objection = Folder.objection(toMaking: path) { throw ToolError(objection, code: .usage) }
     do { try Folder.make(path, mode: 0o755) } catch { throw ToolError("cannot make the directory \(error.path.abridged): \(error)") }
     guard access(path + "/", F_OK) == 0 else { throw ToolError("\(path) is not a directory") }
 }
