@@ -145,7 +145,13 @@ struct HealthCheckTests {
 
     @Test("A rival fails the check, whether a member or only the client sees it")
     func rivals() {
-        for other in [Self.status("n2") { $0.rivals = "a rival answers" }, Self.status("n2") { $0.clusterID = 8 }] {
+        var diagnosis = Diagnosis()
+        diagnosis.rivals = [.init(name: "n3", cluster: 8, isHeld: false)]
+        let witness = Self.status("n2") {
+            $0.rivals = "a rival answers"
+            $0.diagnosis = diagnosis
+        }
+        for other in [witness, Self.status("n2") { $0.clusterID = 8 }] {
             let report = report(Self.status("n1"), other)
             #expect(report.verdict.title == "Rival cluster" && report.exitCode == .clusterError)
         }
