@@ -116,7 +116,7 @@ final class GRPCFrontend {
         if store.cluster.isReady { lastReady = now }
         let serves = !store.isStopping && lastReady.map { now - $0 < Self.electionPatience } ?? false
         // etcd's liveness probes ask about the whole server, and a restart does not help a member that lacks a quorum.
-        let isLive = store.options.recovery.convertsEtcdData && !store.isStopping && lastReady != nil
+        let isLive = store.options.isNamedEtcd && !store.isStopping && lastReady != nil
         health.set("", serves || isLive ? .serving : .notServing)
         guard serves != isServing else { return }
         isServing = serves

@@ -27,9 +27,9 @@ extension MemberOptions {
         return AccessSettings(facts.filter { $0.holds == true }.map(\.setting))
     }
 
-    /// In etcd's place the peer listener alone decides, as in etcd: its installers give clients and peers one authority.
+    /// Under the name `etcd` the peer listener alone decides, as in etcd: its installers give clients and peers one authority.
     private var doClientsPassAsPeers: Bool {
-        guard !recovery.convertsEtcdData, listeners.peerSecret == nil else { return false }
+        guard !isNamedEtcd, listeners.peerSecret == nil else { return false }
         guard let clients = credentials?.current, let peers = listeners.peerCredentials?.current else { return false }
         guard clients.policy.checksCertificates, peers.policy.checksCertificates, !peers.policy.hasAllowList else { return false }
         return peers.policy.trust == .system || peers.sharesAuthority(with: clients)
