@@ -55,6 +55,8 @@ public struct Archiver: Sendable {
 
     /// The entries of the next segment, which may take several reads.
     struct Batch {
+        /// The archive's end when the first read began.
+        let after: Index
         /// What was applied when the first read began. Later entries may yet be replaced.
         let through: Index
         let revision: UInt64
@@ -180,7 +182,7 @@ public struct Archiver: Sendable {
         if isBehind(replica) {
             due = isFinishing ? moment.now : moment.now + limits.shipPause
             let through = limits.sabotage == .uncommittedArchived ? replica.logEnds.last : replica.appliedIndex
-            step = .entries(Batch(through: through, revision: replica.revision))
+            step = .entries(Batch(after: end.index, through: through, revision: replica.revision))
             orders.append(.ask(.log, .log(from: end.index.next, maxBytes: limits.segmentBytes)))
         } else if moment.now >= markDue || hasStepped, ledTerm != nil {
             step = .idleness(began: moment.now)
@@ -235,7 +237,8 @@ public struct Archiver: Sendable {
             succeed()
             // The last object of a stopping leader is an idle mark.
             markDue = isFinishing && object.kind == .segment ? .zero : moment.now + limits.markPause
-            guard object.kind == .segment else { return }
+            // A base that was stored during the upload may have passed the segment.
+            guard object.kind == .segment, object.end.index > end?.index ?? 0 else { return }
             end = object.end
             expected.segments.append(object)
             bases.replayCost += limits.cost(of: object)
@@ -244,8 +247,9 @@ public struct Archiver: Sendable {
         }
     }
 
-    private mutating func gather(_ read: [Entry], into begun: Batch, _ times: borrowing AppliedTimes, at moment: Moment) {
-        guard let end, let timeline else { return }
+    mutating func gather(_ read: [Entry], into begun: Batch, _ times: borrowing AppliedTimes, at moment: Moment) {
+        // A base that was stored during the reads has moved the end, and the next batch starts from there.
+        guard let end, let timeline, end.index == begun.after else { return }
         var batch = begun
         let through = batch.through
         // The log has been cut, or the entries are not on this disk yet.
