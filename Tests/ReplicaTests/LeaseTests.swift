@@ -153,6 +153,89 @@ struct LeaseTests {
         #expect(leader.replica!.replica.view.lastIndex.rawValue - last.rawValue <= 60)
     }
 
+    @Test("with a distant quorum, leases end in a bounded number of entries at a time, and a write passes between them")
+    func distantQuorum() throws {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.readyLeader()
+        for batch in 0..<10 {
+            let sets = (0..<1_000).map {
+                Operation.setLeased(key: Bytes(utf8: "\(batch)/\($0)"), value: .data("v"), lease: .own(ttlMs: 2_000))
+            }
+            cluster.ask(leader.number, .write(Command.transaction(Transaction(sets)).encode(), session: 0, sequence: 0))
+        }
+        let due = cluster.set("lock", ttl: 2_000, at: leader.number) + .seconds(2)
+        cluster.delay = { _ in .milliseconds(50) }
+        cluster.run(for: due + .milliseconds(20) - cluster.now)
+        let write = cluster.write(.set(key: "other", value: .data("v")), at: leader.number)
+        var mostInFlight = 0
+        let isAnswered = cluster.run {
+            let view = leader.replica!.replica.view
+            mostInFlight = max(mostInFlight, view.commitIndex.distance(to: view.lastIndex))
+            return leader.answers[write] != nil
+        }
+        #expect(isAnswered && leader.replica!.replica.core.keyspace.leaseCount > 0)
+        #expect(mostInFlight == LeaseDeadlines.maxEndsInFlight + 1)
+        #expect(cluster.run { leader.replica!.replica.core.keyspace.leaseCount == 0 })
+        #expect(cluster.now - due < .seconds(1))
+    }
+
+    @Test("overdue leases end in the order of their deadlines, also after a refused entry")
+    func earliestFirst() {
+        var deadlines = LeaseDeadlines(term: 1)
+        // Later tables hold earlier deadlines.
+        let ids = (1...1_000 as ClosedRange<UInt64>).reversed().map { $0 << 8 }
+        for (place, id) in ids.enumerated() { _ = deadlines.keepAlive(id, 1_000 + UInt64(place), now: .zero) }
+        let now = Instant.zero + .seconds(10)
+        let refused = deadlines.takeDue(now: now)
+        deadlines.giveBack(refused, now: now)
+        for first in stride(from: 0, to: ids.count, by: LeaseChange.mostEnded) {
+            let taken = deadlines.takeDue(now: now)
+            #expect(Set(taken) == Set(ids[first..<first + LeaseChange.mostEnded]))
+        }
+    }
+
+    @Test("entries that end leases come slowly while a committed one waits to be applied")
+    func unappliedEnd() {
+        var deadlines = LeaseDeadlines(term: 1)
+        _ = deadlines.keepAlive(1, 1, now: .zero)
+        deadlines.ended(by: 5, now: .zero)
+        let whileUncommitted = deadlines.due(applied: 4, committed: 4)
+        #expect(deadlines.due(applied: 5, committed: 5) < whileUncommitted)
+        #expect(whileUncommitted < deadlines.due(applied: 4, committed: 5))
+    }
+
+    @Test("leases end on time while the leader alone is busy with a long entry")
+    func busyLeader() {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.readyLeader()
+        let grant = cluster.ask(leader.number, .grantLease(7, ttlMs: 60_000))
+        #expect(cluster.answer(to: grant, at: leader.number)?.outcome != nil)
+        for part in 0..<3 {
+            let sets = (0..<1_000).map { Operation.setLeased(key: Bytes(utf8: "\(part)/\($0)"), value: .data(""), lease: .granted(id: 7)) }
+            cluster.ask(leader.number, .write(Command.transaction(Transaction(sets)).encode(), session: 0, sequence: 0))
+        }
+        _ = cluster.set("first", ttl: 1_000, at: leader.number)
+        let began = cluster.set("second", ttl: 2_000, at: leader.number)
+        leader.isWorkHung = true
+        cluster.ask(leader.number, .revokeLease(7))
+        cluster.run(for: began + .seconds(3) - cluster.now)
+        #expect(cluster.has("first", leader.number))
+        #expect(!cluster.has("second", leader.number % 3 + 1))
+    }
+
+    @Test("a lease that is revoked and granted again as it expires keeps its new time")
+    func grantedAgain() throws {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.readyLeader()
+        #expect(cluster.answer(to: cluster.ask(leader.number, .grantLease(7, ttlMs: 2_000)), at: leader.number)?.outcome != nil)
+        cluster.delay = { _ in .milliseconds(50) }
+        cluster.run(for: .milliseconds(1_950))
+        cluster.ask(leader.number, .revokeLease(7))
+        cluster.ask(leader.number, .grantLease(7, ttlMs: 60_000))
+        cluster.run(for: .seconds(1))
+        #expect(cluster.keepAlive(7, at: leader.number) == 60_000)
+    }
+
     @Test(
         "leases come due in no other order than that of their times, however often they were kept alive",
         arguments: 1...5 as ClosedRange<UInt64>)
@@ -182,7 +265,7 @@ struct LeaseTests {
                 #expect(isAlive)
                 ends[id] = now + .milliseconds(ttl)
             }
-            guard now >= deadlines.due(0) else { continue }
+            guard now >= deadlines.due(applied: 0, committed: 0) else { continue }
             for id in deadlines.takeDue(now: now) {
                 let end = ends.removeValue(forKey: id) ?? .never
                 #expect(end <= now && now - end <= .milliseconds(200))

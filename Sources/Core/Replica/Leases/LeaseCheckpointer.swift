@@ -74,13 +74,9 @@ struct LeaseCheckpointer: ~Copyable {
 
     /// A lease that is granted again under its old id must not get the old lease's checkpoint. Nil: any lease may be.
     private func unappliedGrants(_ core: borrowing ReplicaCore) -> Set<UInt64>? {
-        let (first, last) = (core.keyspace.appliedIndex.next, core.raft.lastIndex)
-        guard let entries = first > last ? [] : core.raft.entries(from: first, through: last, maxBytes: .max) else { return nil }
+        guard let changes = core.unappliedLeaseChanges else { return nil }
         var ids = Set<UInt64>()
-        for (kind, data) in entries.map({ ($0.kind, $0.data) }) + core.input.proposals.map({ ($0.kind, $0.data) }) {
-            if kind == .mirror { return nil }
-            if kind == .lease, case .grant(let id, _)? = try? LeaseChange(decoding: data, version: LeaseChange.version) { ids.insert(id) }
-        }
+        for case .grant(let id, _) in changes { ids.insert(id) }
         return ids
     }
 }

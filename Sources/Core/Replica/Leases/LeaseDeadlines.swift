@@ -38,10 +38,15 @@ struct LeaseDeadlines: Sendable {
     private var first = Instant.never
     /// When the queues are next looked at: what ends within a tenth of a second ends with one entry.
     private var looksAt = Instant.zero
-    /// The last entry that ends leases: the next one follows when it is applied.
-    private var lastEnd: Index = 0
+    /// The entries that end leases and may not be applied yet, oldest first.
+    private var ends = Deque<Index>()
+    private var lastEndAt = Instant.zero
 
     private static let pause = Interval.milliseconds(100)
+    /// The most entries that end leases at a time. With 70 ms to a quorum, they end 100,000 leases a second.
+    static let maxEndsInFlight = 32
+    /// The least time between them. Where a commit takes no longer, a write waits behind one such entry only.
+    private static let endSpacing = Interval.milliseconds(2)
     /// Leases that are taken into the tables in one turn, and places in the queues that are looked at: about a millisecond.
     private static let filledPerTurn = 1_500
     private static let lookedAtPerTurn = 10_000
@@ -55,8 +60,14 @@ struct LeaseDeadlines: Sendable {
     /// Whether the next turn is to follow at once.
     var isFilling: Bool { term != 0 && filled != nil }
 
-    /// When an entry that ends leases may next be needed, with all applied up to `index`.
-    func due(_ index: Index) -> Instant { index < lastEnd ? .never : unfinished.isEmpty ? max(first, looksAt) : .zero }
+    /// When an entry that ends leases may next be proposed. Several may wait for a distant quorum. They come slowly while a committed one
+    /// waits to be applied, or writes would queue behind them. They do not stop: this leader may be the only member that is slow.
+    func due(applied: Index, committed: Index) -> Instant {
+        let wanted = unfinished.isEmpty ? max(first, looksAt) : .zero
+        guard let oldest = ends.firstIndex(where: { $0 > applied }) else { return wanted }
+        guard ends.count - oldest < Self.maxEndsInFlight else { return .never }
+        return max(wanted, lastEndAt + (ends[oldest] > committed ? Self.endSpacing : Self.pause))
+    }
 
     /// Leases that were granted one after the other stand together, here as in the keyspace: they often end together, and a table that
     /// grows is one of few that are used at the time. (The upper bits tell apart those that one entry has made.)
@@ -135,18 +146,18 @@ struct LeaseDeadlines: Sendable {
         return true
     }
 
-    /// Takes out the leases whose time is over, at most as many as one entry ends. Nobody can keep them alive any more.
+    /// Takes out the leases whose time is over, earliest first, and at most as many as one entry ends. Nobody can keep them alive any more.
     /// A lease for which `heldFor` gives a time is renewed instead.
     mutating func takeDue(now: Instant, heldFor: (UInt64) -> Interval? = { _ in nil }) -> [UInt64] {
         var due: [UInt64] = []
         var looks = Self.lookedAtPerTurn
-        first = .never
-        for place in shards.indices {
-            while let next = shards[place].queue.min, next.at <= now, looks > 0, due.count < LeaseChange.mostEnded {
-                shards[place].queue.removeMin()
-                looks -= 1
-                guard let deadline = shards[place].deadlines[next.id], deadline != .never else { continue }
-                if deadline > now {
+        var heads = Heap(shards.compactMap(\.queue.min))
+        while let next = heads.min, next.at <= now, looks > 0, due.count < LeaseChange.mostEnded {
+            let place = place(of: next.id)
+            shards[place].queue.removeMin()
+            looks -= 1
+            if let deadline = shards[place].deadlines[next.id], deadline != .never {
+                if deadline > next.at {
                     shards[place].queue.insert(Due(at: deadline, id: next.id))
                 } else if let timeToLive = heldFor(next.id) {
                     let renewed = now + timeToLive
@@ -157,8 +168,9 @@ struct LeaseDeadlines: Sendable {
                     due.append(next.id)
                 }
             }
-            if let next = shards[place].queue.min { first = min(first, next.at) }
+            if let head = shards[place].queue.min { heads.replaceMin(with: head) } else { heads.removeMin() }
         }
+        first = heads.min?.at ?? .never
         while due.count < LeaseChange.mostEnded, let id = unfinished.popFirst() { due.append(id) }
         // More of them are not made to wait.
         if first > now { looksAt = now + Self.pause }
@@ -166,11 +178,18 @@ struct LeaseDeadlines: Sendable {
     }
 
     /// The entry that ends them stands in the log.
-    mutating func ended(by index: Index) { lastEnd = index }
+    mutating func ended(by index: Index, now: Instant) {
+        if ends.count == Self.maxEndsInFlight { ends.removeFirst() }
+        ends.append(index)
+        lastEndAt = now
+    }
 
-    /// It was not taken into the log: they are due again.
+    /// It was not taken into the log: they are due again, before all others.
     mutating func giveBack(_ ids: [UInt64], now: Instant) {
-        for id in ids { set(id, now) }
+        for id in ids { set(id, .zero) }
         looksAt = now + Self.pause
     }
+
+    /// A lease that was taken out is about to be renewed or revoked. It is due again soon, in case that fails.
+    mutating func postpone(_ id: UInt64, now: Instant) { set(id, now + Self.pause) }
 }

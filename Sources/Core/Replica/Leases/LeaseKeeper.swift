@@ -99,7 +99,8 @@ struct LeaseKeeper: ~Copyable {
 
     /// When a leader may have leases to end. Not on a full disk, which takes no commands either.
     private func endsAt(_ core: borrowing ReplicaCore) -> Instant {
-        deadlines.term == 0 || core.storage.isFull || core.raft.hasFullQuorum ? .never : deadlines.due(core.keyspace.appliedIndex)
+        guard deadlines.term != 0, !core.storage.isFull, !core.raft.hasFullQuorum else { return .never }
+        return deadlines.due(applied: core.keyspace.appliedIndex, committed: core.raft.commitIndex)
     }
 
     /// Proposes the end of the leases whose time is over: these, and the place of the proposal in Raft's input.
@@ -110,11 +111,16 @@ struct LeaseKeeper: ~Copyable {
             return nil
         }
         var ids = deadlines.takeDue(now: core.now, heldFor: core.keyspace.timeToLiveIfHeld)
-        if !ids.isEmpty {
-            let renewed = reads.leasesBeingRenewed
-            if ids.contains(where: renewed.contains) { deadlines.giveBack(ids.filter(renewed.contains), now: core.now) }
-            ids.removeAll(where: renewed.contains)
+        guard !ids.isEmpty else { return nil }
+        guard let changes = core.unappliedLeaseChanges else {
+            deadlines.giveBack(ids, now: core.now)
+            return nil
         }
+        var spared = reads.leasesBeingRenewed
+        // A revoked lease may be granted again under its id, and this entry would then end the new one.
+        for case .revoke(let id) in changes { spared.insert(id) }
+        for id in ids where spared.contains(id) { deadlines.postpone(id, now: core.now) }
+        ids.removeAll(where: spared.contains)
         guard !ids.isEmpty else { return nil }
         core.input.proposals.append(
             Proposal(kind: .lease, version: LeaseChange.version, caller: .member, data: LeaseChange.end(ids).encode()))
@@ -124,7 +130,7 @@ struct LeaseKeeper: ~Copyable {
     mutating func settleEnds(_ ending: (ids: [UInt64], place: Int)?, _ core: borrowing ReplicaCore, into effects: inout ReplicaEffects) {
         guard let ending else { return }
         if case .accepted(_, let first, _) = core.raftEffects.proposals {
-            deadlines.ended(by: first.advanced(by: ending.place))
+            deadlines.ended(by: first.advanced(by: ending.place), now: core.now)
         } else if core.limits.sabotage == .oldLeaderEndsLeases, let leader = core.raft.leader, leader != core.raft.id {
             let end = Proposal(kind: .lease, version: LeaseChange.version, data: LeaseChange.end(ending.ids).encode())
             effects.forwards.append((leader, Forward(id: RequestID(.max), deadlineLeft: nil, proposal: end)))
@@ -163,6 +169,21 @@ struct LeaseKeeper: ~Copyable {
             }
         }
         core.answer(request.id, size: 0, .outcome(Outcome(revision: core.keyspace.revision, result: .lease(lease))), into: &effects)
+    }
+}
+
+extension ReplicaCore {
+    /// A leader's lease changes that are in the log or about to be, and not applied yet. Nil: any lease may change.
+    var unappliedLeaseChanges: [LeaseChange]? {
+        let first = keyspace.appliedIndex.next
+        guard let entries = first > raft.lastIndex ? [] : raft.entries(from: first, through: raft.lastIndex, maxBytes: .max)
+        else { return nil }
+        var changes: [LeaseChange] = []
+        for (kind, data) in entries.map({ ($0.kind, $0.data) }) + input.proposals.map({ ($0.kind, $0.data) }) {
+            if kind == .mirror { return nil }
+            if kind == .lease, let change = try? LeaseChange(decoding: data, version: LeaseChange.version) { changes.append(change) }
+        }
+        return changes
     }
 }
 

@@ -64,7 +64,7 @@ extension World {
     /// An entry is applied for the first time.
     func followLeases(_ entry: StepRecord.Applied, _ changes: ArraySlice<DigestedChange>, _ member: Machine) {
         let appended = oracle.appended(Int(entry.index.rawValue), entry.term.rawValue) ?? (now, false)
-        // The end of a lease waits for that of another one to be committed.
+        // While commits stall, the leader may reach its limit of uncommitted entries.
         if entry.term.rawValue != reign.term || now > appended.at + 500_000_000 { reign = (entry.term.rawValue, now) }
         for change in changes where change.key.count == 3 && change.key[0] == UInt8(ascii: "s") {
             let number = Int(change.key[1] - UInt8(ascii: "0"))
