@@ -225,11 +225,10 @@ import Testing
         #expect(at(3_000, wallMs: 0) == 5_002)
         #expect(clock.instant(of: 5_102) == Instant(nanoseconds: 103_000_000) && clock.instant(of: 0) <= Instant(nanoseconds: 3_000_000))
         #expect(at(4_000_000_000, wallMs: 0) == 65_002, "an hour without an entry is a minute")
-        // Another leader's entries: this member goes on from what it last heard.
-        clock.hear(70_000, at: Instant(nanoseconds: 4_001_000_000_000))
-        clock.hear(1, at: Instant(nanoseconds: 4_001_500_000_000))
+        clock.advance(to: 70_000, at: Instant(nanoseconds: 4_001_000_000_000))
+        clock.advance(to: 1, at: Instant(nanoseconds: 4_001_500_000_000))
         #expect(at(4_002_000_000, wallMs: 0) == 71_000)
-        clock.hear(.max, at: Instant(nanoseconds: 4_002_000_000_000))
+        clock.advance(to: .max, at: Instant(nanoseconds: 4_002_000_000_000))
         #expect(at(4_005_000_000, wallMs: 0) == .max)
     }
 

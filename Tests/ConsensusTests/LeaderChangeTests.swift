@@ -63,4 +63,27 @@ struct LeaderChangeTests {
         #expect(cluster.elect(early, by: [voter]))
         #expect((early.log.last?.timeMs ?? .max < 60_000) == (bug == nil))
     }
+
+    @Test("The time of a later entry is forgotten with that entry", arguments: [nil, Sabotage.discardedTimeKept], [false, true])
+    func discardedLaterTime(bug: Sabotage?, bySnapshot: Bool) throws {
+        let cluster = cluster(bug)
+        let (old, other, voter) = (cluster.members[0], cluster.members[1], cluster.members[2])
+        #expect(cluster.elect(old, by: [other]))
+        cluster.settle()
+        cluster.run(.seconds(30))
+        cluster.propose(old, ["lost"])
+        cluster.network = []
+        cluster.cut = [.init(from: other.id, to: old.id), .init(from: old.id, to: other.id)]
+        // Their clocks resume from the first entry.
+        cluster.restart(other)
+        cluster.restart(voter)
+        #expect(cluster.elect(other, by: [voter]))
+        cluster.settle()
+        if bySnapshot { cluster.takeSnapshot(other) }
+        cluster.cut = []
+        cluster.run(.seconds(2))
+        let before = try #require(other.log.last).timeMs
+        #expect(cluster.elect(old, by: [voter]))
+        #expect(try (#require(old.log.last).timeMs - before < 10_000) == (bug == nil))
+    }
 }

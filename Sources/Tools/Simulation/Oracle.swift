@@ -53,6 +53,8 @@ struct Oracle {
         var next: Int32
         /// When it was first appended.
         var appendedAt: UInt64
+        /// The least by which the log's time was ahead of the fastest clock at this entry or one before it, in milliseconds.
+        var leastLeadMs = Int64.max
     }
 
     /// By the digest of an encoded command that nobody else can ask for: the client's operation.
@@ -94,9 +96,6 @@ struct Oracle {
         return true
     }
 
-    /// What the first entry's time was ahead of the run's, in milliseconds, by that entry's term.
-    var logTimeOffsets: [UInt64: UInt64] = [:]
-
     var lastDigest: UInt64 { digests.last ?? 0 }
 
     /// "If two logs contain an entry with the same index and term, then the logs are identical in all entries up
@@ -116,6 +115,18 @@ struct Oracle {
                 hasAllowance: Command.hasAllowance(version: entry.version), next: firstNote[index], appendedAt: now))
         firstNote[index] = Int32(notes.count - 1)
         return true
+    }
+
+    /// By how much the log's time has advanced more than `clockMs` since any earlier entry of that log. Call it after `note`.
+    mutating func timeGained(by entry: Entry, clockMs: UInt64) -> Int64 {
+        let index = Int(entry.index.rawValue)
+        // Only the member that appends it first gives it its time, and the first note of an index is the newest.
+        let place = Int(firstNote[index])
+        guard notes[place].leastLeadMs == .max else { return 0 }
+        let lead = Int64(entry.timeMs) - Int64(clockMs)
+        let least = min(lead, note(at: index - 1, notes[place].previousTerm)?.leastLeadMs ?? lead)
+        notes[place].leastLeadMs = least
+        return lead - least
     }
 
     /// What a command awaits, and its digest; zeros for other entries.

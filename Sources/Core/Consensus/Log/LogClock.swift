@@ -6,7 +6,7 @@ import Base
 ///
 /// Invariant: `ms` never falls.
 struct LogClock: Sendable {
-    /// The largest time of any entry that was ever appended here, in milliseconds since 1970; 0 before the first.
+    /// The time of the last entry in the log, in milliseconds since 1970; 0 before the first.
     private(set) var ms: UInt64
     /// When it was that time in the log.
     private var since: Instant
@@ -21,7 +21,7 @@ struct LogClock: Sendable {
     /// The time of an entry that is proposed now.
     mutating func read(at now: Instant, wallMs: UInt64) -> UInt64 {
         guard ms > 0 else {
-            hear(wallMs, at: now)
+            advance(to: wallMs, at: now)
             return ms
         }
         let elapsed = min(now - since, Self.longestStep)
@@ -32,8 +32,8 @@ struct LogClock: Sendable {
         return ms
     }
 
-    /// An entry or a snapshot of another member has come: at that time or later.
-    mutating func hear(_ time: UInt64, at now: Instant) {
+    /// Ignores a time that is not later than the clock's.
+    mutating func advance(to time: UInt64, at now: Instant) {
         guard time > ms else { return }
         ms = time
         since = now

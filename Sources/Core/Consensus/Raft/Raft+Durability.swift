@@ -15,17 +15,20 @@ extension Raft {
 
     /// What an entry that is proposed now says of the time.
     mutating func entryTime() -> UInt64 {
-        if sabotage == .logByWallClock { clock.hear(wallMs, at: now) }
+        if sabotage == .logByWallClock { clock.advance(to: wallMs, at: now) }
         return clock.read(at: now, wallMs: wallMs)
     }
 
-    /// The first entry is being replaced. Its time came from another leader's wall clock, and would later make the log's time jump.
-    mutating func forgetTime() { if sabotage != .discardedTimeKept { clock = LogClock(0, now: now) } }
+    /// The log now ends with another member's entry or snapshot. The time of an entry that was discarded for it must not survive:
+    /// it would make the log's time jump when this member leads.
+    mutating func adoptTime(_ timeMs: UInt64) {
+        if sabotage == .discardedTimeKept { return clock.advance(to: timeMs, at: now) }
+        clock = LogClock(timeMs, now: now)
+    }
 
     /// Adds an entry to the end of the log.
     mutating func append(_ entry: consuming Entry) {
         log.append(term: entry.term)
-        clock.hear(entry.timeMs, at: now)
         tail.append(entry)
     }
 
@@ -37,7 +40,6 @@ extension Raft {
         }
         log.truncate(from: index)
         tail.truncate(from: index)
-        if index == 1 { forgetTime() }
         if durability.truncate(from: index, forgetful: sabotage == .lateCompletion) { truncateFrom = min(truncateFrom ?? index, index) }
         effects.note(.truncated(from: index))
         rollBackConfigurations(from: index, into: &effects)

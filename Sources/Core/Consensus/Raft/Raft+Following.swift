@@ -140,6 +140,7 @@ extension Raft {
             }
             place += 1
         }
+        adoptTime(entries[entries.count - 1].timeMs)
         effects.noteRoutine(.appended(first: first, last: log.lastIndex))
     }
 

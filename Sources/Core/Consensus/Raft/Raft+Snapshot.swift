@@ -63,8 +63,6 @@ extension Raft {
         let point = installed.point
         precondition(point.term <= installed.senderTerm && installed.senderTerm <= term, "a snapshot of a later term")
         if point.index > snapshotIndex { snapshot = point }
-        if commitIndex == 0, log.term(at: point.index) != point.term { forgetTime() }
-        clock.hear(point.timeMs, at: now)
         // An older one than what is committed here: it was overtaken on its way (pitfall 20).
         guard point.index > commitIndex else { return }
         if log.term(at: point.index) != point.term {
@@ -86,6 +84,7 @@ extension Raft {
     private mutating func discardLog(for point: SnapshotPoint, into effects: inout Effects) {
         log = LogShape(baseIndex: point.index, baseTerm: point.term)
         tail = EntryTail(firstIndex: point.index.next)
+        adoptTime(point.timeMs)
         durability.restart(after: point.index)
         truncateFrom = nil
         restartAfter = point.index

@@ -7,6 +7,8 @@ struct VirtualClock {
     private var own: UInt64
     /// How much faster than the run it goes, in millionths.
     private var millionths: Int64 = 0
+    /// What it had gained at `base`.
+    private var gained: UInt64 = 0
     /// What the wall clock adds to the monotonic one, in milliseconds since 1970.
     var wallOffset: Int64
     /// By how much a fault has set the wall clock wrong, in milliseconds.
@@ -23,6 +25,9 @@ struct VirtualClock {
     func wallMs(at time: UInt64) -> UInt64 {
         UInt64(max(0, Int64(instant(at: time).nanoseconds / 1_000_000) + wallOffset + wallError))
     }
+
+    /// All that it has leapt, or drifted ahead. Drifting behind takes nothing back.
+    func gain(at time: UInt64) -> UInt64 { gained + max(elapsed(time - base), time - base) - (time - base) }
 
     /// When, on the run's time, this clock will have reached `instant`.
     func time(of instant: Instant) -> UInt64 {
@@ -44,10 +49,14 @@ struct VirtualClock {
 
     /// From `time` on it goes at another pace.
     mutating func drift(_ millionths: Int, from time: UInt64) {
+        gained = gain(at: time)
         own = instant(at: time).nanoseconds
         base = time
         self.millionths = Int64(millionths)
     }
 
-    mutating func leap(_ interval: Interval) { own += interval.nanoseconds }
+    mutating func leap(_ interval: Interval) {
+        own += interval.nanoseconds
+        gained += interval.nanoseconds
+    }
 }

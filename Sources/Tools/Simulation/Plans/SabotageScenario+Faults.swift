@@ -19,7 +19,7 @@ extension Sabotage {
         case .repairIgnoresTerm:
             scenario.longMinorities()
             scenario.add(scenario.end - 100, .decay(down: .milliseconds(100)))
-        case .discardedTimeKept: scenario.add(0, .drawn(.pause, aim: .candidate, seed: seed))
+        case .discardedTimeKept: scenario.returningLeader()
         case .hungDiskLeads: scenario.hangingDisks()
         case .leaseUnasked: scenario.brokenStreams()
         case .fullDiskLeads: scenario.fullDisks()
@@ -45,7 +45,7 @@ extension Sabotage {
     /// What its clients ask for, where that is not what they ask in any storm.
     func adjust(_ workload: inout Workload) {
         switch self {
-        case .leaseOutlivesTransfer, .discardedTimeKept: workload.transferEvery = 20
+        case .leaseOutlivesTransfer: workload.transferEvery = 20
         case .repairKeepsOldVoters: workload.rate = 100
         case .promiseForgotten:
             // Who lacks a write is elected by nobody who has it.
@@ -181,6 +181,18 @@ private struct Scenario {
             add(at, .partition(side: side, held: false, lasting: .milliseconds(UInt64(lasting))))
             for member in 1...5 where !side.contains(member) { add(at + lasting, killing: member, for: 50) }
         }
+    }
+
+    /// A leader appends for a while, and no follower stores the entries. The followers restart, go on without them, and hand back.
+    mutating func returningLeader() {
+        let leader = member()
+        add(1_000, .transfer(to: leader, nil))
+        for other in others(than: leader) {
+            add(1_500, .hang(other, lasting: .milliseconds(2_510)))
+            add(4_000, .crash(other, afterEffects: 0, power: .everything, down: .milliseconds(50)))
+        }
+        add(4_000, .isolate(leader, held: false, lasting: .seconds(1)))
+        for at in stride(from: 5_200, to: end, by: 300) { add(at, .transfer(to: leader, nil)) }
     }
 
     /// What a member is told comes late, then nobody hears it any more: if it leads, answers to what it asked long ago

@@ -65,25 +65,25 @@ extension World {
         guard let first = write.entries.first else { return }
         var previous: UInt64 = 0
         if first.index > 1 { previous = process.node.replica.term(at: first.index.previous)?.rawValue ?? 0 }
-        let firstTerm = process.node.replica.term(at: 1)?.rawValue ?? oracle.committed.first ?? 0
         for entry in write.entries {
-            checkTime(entry, firstTerm: firstTerm)
             guard oracle.note(entry, previousTerm: previous, at: now) else {
                 return report(
                     "log-matching", member,
                     "has another entry \(entry.index) of term \(entry.term) than others, or another one before it")
             }
+            checkTime(entry, member)
             previous = entry.term.rawValue
         }
     }
 
-    /// The log's time does not outrun that of the run, but for what clocks may drift and leap; whatever wall clocks say.
-    private func checkTime(_ entry: Entry, firstTerm: UInt64) {
-        let nowMs = now / 1_000_000
-        let offset = oracle.logTimeOffsets[firstTerm] ?? entry.timeMs - min(entry.timeMs, nowMs)
-        if entry.index == 1 { oracle.logTimeOffsets[firstTerm] = offset }
-        guard entry.timeMs > offset + nowMs + nowMs / 4 + 60_000 else { return }
-        report("log-time", "entry \(entry.index) is \((entry.timeMs - offset - nowMs) / 1_000) s ahead of its time")
+    /// Between any two entries of a log, its time advances no more than the run's, plus what the members' monotonic clocks have gained
+    /// meanwhile. Wall clocks do not count.
+    private func checkTime(_ entry: Entry, _ member: Machine) {
+        let fastest = members.reduce(now) { $0 + $1.clock.gain(at: now) }
+        let gainedMs = oracle.timeGained(by: entry, clockMs: fastest / 1_000_000)
+        // Both times are rounded to milliseconds.
+        guard gainedMs > 2 else { return }
+        report("log-time", member, "appends entry \(entry.index), whose time has run \(gainedMs) ms ahead of real time")
     }
 
     /// State machine safety, of the log: what is committed stays, and is on a quorum's disks.
