@@ -1,4 +1,6 @@
 import Base
+import Consensus
+import Replica
 @testable import Simulation
 import Testing
 
@@ -36,6 +38,31 @@ struct RunTests {
     @Test("A restore to just before the first base is refused if a clock was set back over that time")
     func restoreBeforeFirstBase() {
         #expect(run(Recipe(seed: 9_920_000_993).plan).violation == nil)
+    }
+
+    @Test("A distant member replays a long log within the calm, which it cannot with one message in flight")
+    func distantReplay() {
+        func violation(seed: UInt64, isNarrow: Bool) -> Violation? {
+            var plan = Plan(seed: seed, members: 3, groups: .none, storm: .seconds(30))
+            plan.parameters.maxInflightMessages = 1
+            plan.addSites()
+            if isNarrow { plan.parameters.maxInflightMessages = 1 }
+            plan.workload.rate = 80
+            plan.replicaLimits.snapshotLogBytes = 1 << 40
+            plan.faults = [PlannedFault(at: .seconds(1), fault: .isolate(3, held: false, lasting: .seconds(29)))]
+            return run(plan).violation
+        }
+        let seed = (1...20 as ClosedRange<UInt64>).first { violation(seed: $0, isNarrow: true)?.checker == "liveness" }
+        #expect(seed != nil && violation(seed: seed ?? 0, isNarrow: false) == nil)
+    }
+
+    @Test("Decay leaves a snapshot's head to the founders together, or whole to one member", arguments: [false, true])
+    func decayedHead(isNewcomerDamaged: Bool) {
+        var copies = SnapshotCopies(holders: [1, 2, 3], founders: 2, chunkBytes: 80)
+        var flips = [SnapshotCopies.Flip(member: 1, offset: 200, isInHead: true), .init(member: 2, offset: 200, isInHead: true)]
+        flips.append(.init(member: 3, offset: isNewcomerDamaged ? 0 : 1_000, isInHead: isNewcomerDamaged))
+        let admitted = flips.map { copies.admit($0) }
+        #expect(admitted == [true, true, !isNewcomerDamaged])
     }
 
     @Test("Storms of each group, and of all, break nothing", arguments: [FaultGroups.network, .process, .disk, .membership, .all])

@@ -93,6 +93,8 @@ extension Plan {
         // What one round trip carries must be enough for the clients' rate, and for a snapshot within `liveness`.
         parameters.maxBatchBytes = 16 << 10
         parameters.maxInflightBytes = 64 << 10
+        // Entries from the disk come in small pieces, and each takes a message.
+        parameters.maxInflightMessages = Parameters().maxInflightMessages
         parameters.maxUncommittedBytes = 64 << 10
         parameters.maxWaitingReads = 64
         nodeLimits.pieceBytes = 32 << 10

@@ -81,25 +81,67 @@ extension World {
         Stretch.merging(held.flatMap { $0 }).reduce(0) { $0 + $1.first.distance(to: $1.last) + 1 }
     }
 
-    /// Flips bits in each newest snapshot, wherever another copy has no flip within a chunk's length.
+    /// Flips bits in each newest snapshot, as far as a repair can still join it.
     private func decaySnapshots(of voters: [Machine]) {
-        let reach = plan.replicaLimits.snapshotChunkBytes + SnapshotFormat.chunkHeadBytes
-        var flips = voters.map { _ in [Int]() }
-        for (place, member) in voters.enumerated() {
+        var copies: [DiskFile: SnapshotCopies] = [:]
+        for member in voters {
             guard let file = member.disk.newestSnapshot else { continue }
-            let others = voters.indices.filter { $0 != place && voters[$0].disk.newestSnapshot == file }
+            var snapshot =
+                copies[file]
+                ?? SnapshotCopies(
+                    holders: voters.filter { $0.disk.newestSnapshot == file }.map(\.number), founders: plan.members,
+                    chunkBytes: plan.replicaLimits.snapshotChunkBytes + SnapshotFormat.chunkHeadBytes)
             member.disk.damage(file) { bytes in
+                let content = Bytes(copying: UnsafeRawBufferPointer(rebasing: bytes[SnapshotHeader.contentStart...]))
                 for _ in 0..<4 {
                     var offset = Int(member.diskRandom.next(below: UInt64(bytes.count)))
                     // Nothing reads the padding after the header. The head, which has the configuration, takes its share.
                     if (Format.sectorBytes..<SnapshotHeader.contentStart).contains(offset) {
                         offset = min(SnapshotHeader.contentStart + offset % 256, bytes.count - 1)
                     }
-                    guard others.contains(where: { flips[$0].allSatisfy { abs($0 - offset) >= reach } }) else { continue }
-                    bytes[offset] ^= 0x10
-                    flips[place].append(offset)
+                    let before = offset - SnapshotHeader.contentStart
+                    let isInHead = before >= 0 && SnapshotHead(beginning: content[0..<before]) == nil
+                    if snapshot.admit(.init(member: member.number, offset: offset, isInHead: isInHead)) { bytes[offset] ^= 0x10 }
                 }
             }
+            copies[file] = snapshot
         }
+    }
+}
+
+/// The bits that were flipped in the voters' copies of one snapshot.
+struct SnapshotCopies {
+    struct Flip {
+        let member: Int
+        let offset: Int
+        let isInHead: Bool
+    }
+
+    let holders: [Int]
+    /// The members up to this number have the first configuration in their identity.
+    let founders: Int
+    let chunkBytes: Int
+    var flips: [Flip] = []
+
+    /// Records the flip, unless it would leave a chunk without a copy that a repair can reach.
+    mutating func admit(_ flip: Flip) -> Bool {
+        guard holders.contains(where: { $0 != flip.member && isIntact($0, around: flip) }) else { return false }
+        flips.append(flip)
+        guard !canReadHead else { return true }
+        flips.removeLast()
+        return false
+    }
+
+    /// Only the head names the members that have joined, and tells them of the others. So one member must have all of it, or the founders
+    /// together.
+    private var canReadHead: Bool {
+        guard holders.contains(where: { $0 > founders }) else { return true }
+        let inHead = flips.filter(\.isInHead)
+        return holders.contains { holder in !inHead.contains { $0.member == holder } }
+            || inHead.allSatisfy { flip in holders.contains { $0 <= founders && isIntact($0, around: flip) } }
+    }
+
+    private func isIntact(_ member: Int, around flip: Flip) -> Bool {
+        !flips.contains { $0.member == member && abs($0.offset - flip.offset) < chunkBytes }
     }
 }
