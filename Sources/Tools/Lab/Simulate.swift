@@ -59,7 +59,7 @@ struct Simulate {
     /// A run with everything judged.
     private static func result(of recipe: Recipe, trace: ((TraceLine) -> Void)?) -> RunResult {
         var simulation = Simulation(recipe.plan, trace: trace.map { trace in { trace(writtenOut($0)) } })
-        return simulation.run()
+        return CrashNote.during("seed \(recipe.seed): CRASHED. To repeat it: \(recipe.commandLine)") { simulation.run() }
     }
 
     /// Adds the line's command to its text, as `request_log` shows it.
