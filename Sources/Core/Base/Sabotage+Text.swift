@@ -254,7 +254,7 @@ extension Sabotage {
         case .ownQuotaDecidesApply: "a member applies commands by its own quota, not by the one in the log"
         case .readPassesLongEntry: "a read does not wait for an entry that is being applied on another thread"
         case .givenUpApplied: "a write is applied that its client gave up, after later ones of the same session"
-        case .discardedTimeKept: "the time of a first entry that was overwritten returns when its holder leads"
+        case .discardedTimeKept: "the time of an entry that was discarded returns when its holder leads"
         case .logByWallClock: "entries bear their leader's wall time: one wrong clock ends everybody's session"
         case .historyByWallClock: "a member compacts history by its own wall clock, not by the log's time"
         case .comparesOnArrival: "a transaction's comparisons are judged when the request arrives, not when its entry is applied"

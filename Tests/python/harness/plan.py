@@ -52,6 +52,7 @@ SIMULATOR = {
 }
 EXTRAS = {
     "long-simulate": "scripts/simulate 2000 BIN SEED",
+    "long-storms": "scripts/simulate --long 500 BIN SEED",
     "library": "scripts/test-library all BIN",
     "upgrade": "scripts/upgrade-test",
     "turn-cost": "scripts/bench turn-cost --programs BIN",

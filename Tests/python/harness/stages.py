@@ -37,7 +37,7 @@ STAGES = {stage.name: stage for stage in [
     Stage("long-run", "every disk fault, more memory budgets, and every pair of features",
           [name for name, suite in SUITES.items() if suite.long_run],
           environment={"SWIFTWATER_LONG_RUN": "1", "PYTEST_TIMEOUT": "3600"}, timeout=3 * 3600),
-    Stage("fresh-seeds", "2,000 seeds that have never run", ["long-simulate"], timeout=3 * 3600),
+    Stage("fresh-seeds", "2,000 seeds that have never run, and 500 long ones", ["long-simulate", "long-storms"], timeout=3 * 3600),
     Stage("upgrade", "upgrading from an earlier release, and rolling back", ["upgrade"]),
     Stage("counts", "limits on the instructions and system calls of one update", ["turn-cost"]),
     Stage("debug", "short suites in a build that checks for overlapping access", ["edges", *plan.QUICK_SUITES], plan.DEBUG),
