@@ -170,7 +170,7 @@ def test_all_runs_every_stage_and_the_benchmarks_last(repository, monkeypatch):
     write("Tests/python/subject/test_slow.py", "import os, pytest\npytestmark = pytest.mark.suite(slow=True, long_run=True, sanitized=True)"
           "\ndef test(): print(os.getenv('SWIFTWATER_LONG_RUN'), os.environ['SWIFTWATER_BIN_DIR'].split('/')[-2], file=open('ran', 'a'))")
     result, output = run("--all")
-    assert result == (0, "9480 passed, 0 failed") and "Left out" not in output
+    assert result == (0, "9580 passed, 0 failed") and "Left out" not in output
     assert Path("ran").read_text().splitlines() == ["None .build", "1 .build", "None .build-thread", "None .build-address"]
     assert re.findall(r"^(\S+) .* CPU$", output, re.M)[-5:] == [f"timing/{name}" for name in plan.BENCHMARKS]
     assert "slow/manifests" in output and "build --build-tests" in Path("swift.calls").read_text().splitlines()
