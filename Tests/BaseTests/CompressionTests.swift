@@ -1,5 +1,6 @@
-import Base
 import Testing
+
+@testable import Base
 
 @Suite("Compression")
 struct CompressionTests {
@@ -35,6 +36,20 @@ struct CompressionTests {
         #expect(try unpack(.zlib, packed.array) == Bytes(utf8: String(repeating: "hello ", count: 1000)))
         #expect(throws: Compression.Failure.overdue) {
             try packed.withUnsafeBytes { try Compression.zlib.unpack($0, limit: 6000) { true } }
+        }
+    }
+
+    @Test("The known answer passes, and any wrong byte of a checksum or of the data fails it", arguments: [Compression.gzip, .zlib])
+    func knownAnswer(broken: Compression) {
+        #expect(Compression.isSound)
+        #expect(Compression.packsKnownText { $0.pack($1) })
+        for distance in [1, 2, 3, 4, 8, 100] {
+            let passes = Compression.packsKnownText { compression, plain in
+                guard var packed = compression.pack(plain)?.array else { return nil }
+                if compression == broken { packed[packed.count - distance] ^= 1 }
+                return Bytes(packed)
+            }
+            #expect(!passes)
         }
     }
 

@@ -87,7 +87,7 @@ def link(archives):
 def isal():
     """Debian has no archive of ISA-L. Builds one from the source of the installed package, and leaves apt's own lists alone."""
     source = output("dpkg-query", "--show", "--showformat", "${source:Package}=${source:Version}", "libisal-dev")
-    archive = SCRATCH / f"{source}.a"
+    archive = SCRATCH / f"{source}-igzip-in-c-on-arm64.a"
     if archive.exists():
         return archive
     mirror, suite, component = re.search(r"\| (\S+) (\S+)/(\S+) \S+ Packages", output("apt-cache", "madison", "libisal-dev")).groups()
@@ -101,9 +101,21 @@ def isal():
         run(*apt, "update")
         run(*apt, "source", source, cwd=work)
         tree = next(work.glob("*/Makefile.unx")).parent
+        drop_arm64_assembly(tree / "igzip")
         output("make", "-f", "Makefile.unx", "lib", "units=crc igzip", "DEBUG=", "have_threads=n", cwd=tree)
         shutil.copy(tree / "bin/isa-l.a", archive)
     return archive
+
+
+def drop_arm64_assembly(igzip):
+    """Makes ISA-L compress with its C code on arm64. CRCs keep their assembly, and so does amd64.
+
+    The assembly reads past its input, and can end a stream early when it unpacks. Its Adler-32 has a table of 32 bytes in a section
+    of mergeable 16-byte entries, which lld separates."""
+    shutil.rmtree(igzip / "aarch64")
+    makefile = igzip / "Makefile.am"
+    rules = makefile.read_text().replace("lsrc_aarch64", "lsrc_unused")
+    makefile.write_text(f"{rules}\nlsrc_aarch64 += igzip/igzip_base_aliases.c igzip/proc_heap_base.c\n")
 
 
 def linked():

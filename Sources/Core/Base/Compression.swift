@@ -17,13 +17,35 @@ public enum Compression: Sendable {
     /// Input is taken in pieces of this size. One piece of empty blocks takes 2 ms, since each block has its own tables.
     public static let pieceBytes = 4 << 10
 
-    /// Packs at ISA-L's level 1. Nil if the result would not be shorter than `plain`.
-    public func pack(_ plain: Bytes) -> Bytes? {
+    /// On arm64, ISA-L reads up to 32 bytes past the data that it packs or checksums. Its buffers have this much to spare.
+    private static let slackBytes = 64
+
+    /// Whether ISA-L packs a known text correctly. A linker that moves one of its tables breaks the checksums without any error.
+    public static let isSound = packsKnownText { $0.deflate($1) }
+
+    /// The checksums are those of Python's zlib. Unpacking alone would repeat an error in them.
+    static func packsKnownText(_ pack: (Compression, Bytes) -> Bytes?) -> Bool {
+        let plain = Bytes(utf8: (0..<1000).map { "key/\($0)=value;" }.joined())
+        let trailers: [(Compression, [UInt8])] = [(.zlib, [75, 116, 38, 115]), (.gzip, [126, 150, 65, 17, 66, 54, 0, 0])]
+        return trailers.allSatisfy { compression, trailer in
+            guard let packed = pack(compression, plain), packed.array.suffix(trailer.count) == trailer[...] else { return false }
+            return (try? packed.withUnsafeBytes { try compression.unpack($0, limit: plain.count) }) == plain
+        }
+    }
+
+    /// Packs at ISA-L's level 1. Nil if the result would not be shorter than `plain`, and always unless `isSound`.
+    public func pack(_ plain: Bytes) -> Bytes? { Self.isSound ? deflate(plain) : nil }
+
+    private func deflate(_ plain: Bytes) -> Bytes? {
+        guard plain.count > 1 else { return nil }
         // ISAL_DEF_LVL1_DEFAULT, a macro that Swift cannot import.
         let scratchBytes = 276 << 10
         let scratch = UnsafeMutablePointer<UInt8>.allocate(capacity: scratchBytes)
         let stream = UnsafeMutablePointer<isal_zstream>.allocate(capacity: 1)
+        let source = UnsafeMutableRawBufferPointer.allocate(byteCount: plain.count + Self.slackBytes, alignment: 8)
+        plain.withUnsafeBytes { source.copyMemory(from: $0) }
         defer {
+            source.deallocate()
             scratch.deallocate()
             stream.deallocate()
         }
@@ -31,13 +53,10 @@ public enum Compression: Sendable {
         (stream.pointee.level, stream.pointee.level_buf, stream.pointee.level_buf_size) = (1, scratch, UInt32(scratchBytes))
         (stream.pointee.gzip_flag, stream.pointee.end_of_stream) = (UInt16(self == .gzip ? IGZIP_GZIP : IGZIP_ZLIB), 1)
         let packed = Bytes(capacity: plain.count) { target in
-            plain.withUnsafeBytes { source in
-                guard source.count > 1 else { return 0 }
-                stream.pointee.next_in = UnsafeMutableRawPointer(mutating: source.baseAddress)?.assumingMemoryBound(to: UInt8.self)
-                stream.pointee.next_out = target.baseAddress?.assumingMemoryBound(to: UInt8.self)
-                (stream.pointee.avail_in, stream.pointee.avail_out) = (UInt32(source.count), UInt32(source.count - 1))
-                return isal_deflate_stateless(stream) == COMP_OK ? Int(stream.pointee.total_out) : 0
-            }
+            stream.pointee.next_in = source.baseAddress?.assumingMemoryBound(to: UInt8.self)
+            stream.pointee.next_out = target.baseAddress?.assumingMemoryBound(to: UInt8.self)
+            (stream.pointee.avail_in, stream.pointee.avail_out) = (UInt32(plain.count), UInt32(plain.count - 1))
+            return isal_deflate_stateless(stream) == COMP_OK ? Int(stream.pointee.total_out) : 0
         }
         return packed.isEmpty ? nil : packed
     }
@@ -55,7 +74,7 @@ public enum Compression: Sendable {
         var unread = self == .gzip ? try Self.skipGzipHeader(state, of: packed.count) : packed.count
         let deflated = unread
         var capacity = min(limit, max(1024, 4 * packed.count)) + 1
-        var base = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 8)
+        var base = UnsafeMutableRawPointer.allocate(byteCount: capacity + Self.slackBytes, alignment: 8)
         defer { base.deallocate() }
         var count = 0
         while true {
@@ -76,7 +95,7 @@ public enum Compression: Sendable {
                 continue
             }
             capacity = min(limit + 1, 4 * capacity)
-            let larger = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 8)
+            let larger = UnsafeMutableRawPointer.allocate(byteCount: capacity + Self.slackBytes, alignment: 8)
             larger.copyMemory(from: base, byteCount: count)
             base.deallocate()
             base = larger
