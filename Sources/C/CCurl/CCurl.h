@@ -24,6 +24,7 @@ typedef struct {
     char *body;
     size_t body_size;
     char etag[256];
+    char content_range[128];
     char error[256];
 } swiftwater_http_response;
 

@@ -50,14 +50,20 @@ static size_t receive_body(char *bytes, size_t size, size_t count, void *context
     return length;
 }
 
-static size_t receive_header(char *line, size_t size, size_t count, void *context) {
-    swiftwater_http_response *response = context;
-    size_t length = size * count, start = sizeof "etag:" - 1, end = length;
-    if (length <= start || strncasecmp(line, "etag:", start) != 0) return length;
+/* Copies the header's value if the line begins with `name`, which includes the colon. */
+static void keep_header(const char *line, size_t length, const char *name, char *value, size_t capacity) {
+    size_t start = strlen(name), end = length;
+    if (length <= start || strncasecmp(line, name, start) != 0) return;
     while (start < end && line[start] == ' ') start++;
     while (end > start && (line[end - 1] == '\r' || line[end - 1] == '\n' || line[end - 1] == ' ')) end--;
-    snprintf(response->etag, sizeof response->etag, "%.*s", (int)(end - start), line + start);
-    return length;
+    snprintf(value, capacity, "%.*s", (int)(end - start), line + start);
+}
+
+static size_t receive_header(char *line, size_t size, size_t count, void *context) {
+    swiftwater_http_response *response = context;
+    keep_header(line, size * count, "etag:", response->etag, sizeof response->etag);
+    keep_header(line, size * count, "content-range:", response->content_range, sizeof response->content_range);
+    return size * count;
 }
 
 void swiftwater_curl_perform(void *session, const swiftwater_http_request *request, swiftwater_http_response *response) {

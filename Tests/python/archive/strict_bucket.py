@@ -21,9 +21,14 @@ class Request(http.server.BaseHTTPRequestHandler):
         self.query = dict(urllib.parse.parse_qsl(url.query, keep_blank_values=True))
         self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         status, body = self.server.answer(self)
+        headers = ""
         if status != 200:
             body = f"<Error><Code>{body}</Code></Error>".encode()
-        self.wfile.write(f"HTTP/1.1 {status} -\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body)
+        elif self.server.range_shift is not None and "Range" in self.headers:
+            first, last = (int(number) + self.server.range_shift for number in self.headers["Range"].removeprefix("bytes=").split("-"))
+            size, body = len(body), body[first:last + 1]
+            headers = f"Content-Range: bytes {first}-{first + len(body) - 1}/{size}\r\n"
+        self.wfile.write(f"HTTP/1.1 {status} -\r\n{headers}Content-Length: {len(body)}\r\n\r\n".encode() + body)
 
     do_PUT = do_DELETE = do_GET
 
@@ -34,6 +39,8 @@ class StrictBucket(http.server.ThreadingHTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", free_ports(1)[0]), Request)
         self.objects, self.listed, self.page = {}, [], 1000
+        # None: ranges are ignored. Otherwise they are sent with status 200, as by rclone, and moved by this many bytes.
+        self.range_shift = None
         self.denies, self.denial = lambda request: False, (403, "AccessDenied")
         self.endpoint = f"http://127.0.0.1:{self.server_port}"
         self.url, self.reader_url = (f"s3://{name}?endpoint={self.endpoint}" for name in ("members", "readers"))

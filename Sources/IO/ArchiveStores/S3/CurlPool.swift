@@ -12,6 +12,8 @@ final class CurlPool: Sendable {
         var body: Bytes
         var etag: String
         var error: String
+        /// Empty without that header.
+        var contentRange = ""
     }
 
     private static let loadFailure = swiftwater_curl_load().map { String(cString: $0) }
@@ -47,11 +49,28 @@ final class CurlPool: Sendable {
         func text(_ field: UnsafeRawBufferPointer) -> String { String(decoding: field.prefix { $0 != 0 }, as: UTF8.self) }
         return Response(
             status: response.status, body: Bytes(copying: UnsafeRawBufferPointer(start: response.body, count: response.body_size)),
-            etag: withUnsafeBytes(of: response.etag, text), error: withUnsafeBytes(of: response.error, text))
+            etag: withUnsafeBytes(of: response.etag, text), error: withUnsafeBytes(of: response.error, text),
+            contentRange: withUnsafeBytes(of: response.content_range, text))
     }
 }
 
 extension CurlPool.Response {
+    /// The bytes of `range`, or fewer if the object ends early. Nil if the response has other bytes.
+    ///
+    /// Content-Range (RFC 9110, 14.4) counts for more than the status: some servers send a part with status 200.
+    func bytes(in range: Range<Int>) -> Bytes? {
+        // A server may ignore the range, and send the whole object.
+        let ofWhole = range.lowerBound < max(body.count, 1) ? body[range.clamped(to: 0..<body.count)] : nil
+        let numbers = contentRange.split { " =-/".contains($0) }.dropFirst().map { Int($0) }
+        guard numbers.count == 3, let first = numbers[0], let last = numbers[1] else {
+            return status == 206 && body.count <= range.count ? body : ofWhole
+        }
+        if numbers[2] == body.count { return ofWhole }
+        guard first <= range.lowerBound, range.lowerBound <= last, last - first == body.count - 1 else { return nil }
+        if let size = numbers[2], last < min(size, range.upperBound) - 1 { return nil }
+        return body[range.lowerBound - first..<min(range.upperBound - first, body.count)]
+    }
+
     /// Why there was no response. Without curl's "after 3 ms", so that the log sees a repetition.
     var reason: String {
         let words = error.split(separator: " ")

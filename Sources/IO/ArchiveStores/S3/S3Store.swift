@@ -104,7 +104,12 @@ struct S3Store: ObjectStore {
                 .init(method: "GET", key: prefix + part.path, range: part.range, attempts: 7, expected: ["NoSuchKey", "InvalidRange"]))
             if code == "NoSuchKey" { throw .missing(part.path) }
             if code != nil { return Bytes() }
-            return response.status == 206 ? response.body : response.body[part.range.clamped(to: 0..<response.body.count)]
+            guard let bytes = response.bytes(in: part.range) else {
+                let asked = "bytes \(part.range.lowerBound)-\(part.range.upperBound - 1) of \(part.path)"
+                let sent = "status \(response.status), \(response.body.count) bytes, Content-Range '\(response.contentRange.printable)'"
+                throw ArchiveError(.unavailable, "the S3 server answered a request for \(asked) with another range: \(sent)")
+            }
+            return bytes
         }
     }
 
