@@ -45,6 +45,14 @@ struct WrittenLog {
         }
     }
 
+    /// A log of member 7 with these committed requests.
+    init(requests: [Bytes]) {
+        random = SplitMix64(seed: 0)
+        beginFile()
+        for (place, data) in requests.enumerated() { write(kind: 2, Self.message([0, term, UInt64(place + 1)], data)) }
+        write(kind: 3, Self.message([term, 7, UInt64(requests.count)]))
+    }
+
     mutating func draw(_ bound: Int) -> Int { Int(random.next(below: UInt64(bound))) }
 
     private mutating func beginFile() {

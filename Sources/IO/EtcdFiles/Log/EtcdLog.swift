@@ -1,7 +1,7 @@
 public import Base
 import Files
 
-/// The write-ahead log of a stopped etcd member, versions 3.4 to 3.6. Opening it verifies every record. Entries stay on disk.
+/// The write-ahead log of a stopped etcd member, versions 3.4 to 3.7. Opening it verifies every record. Entries stay on disk.
 public struct EtcdLog {
     public struct Entry: Equatable, Sendable {
         public var term: Term

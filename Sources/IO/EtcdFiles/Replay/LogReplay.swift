@@ -19,6 +19,7 @@ public struct LogReplay {
     private enum Alarm: UInt64 { case noSpace = 1, corrupt }
 
     private let member: MemberID
+    private let release: EtcdRelease
     private let settings: Settings
     private var alarms: [(member: UInt64, kind: Alarm?)] = []
     /// etcd's own mark. The store may have dropped more history to fit its quota.
@@ -27,7 +28,8 @@ public struct LogReplay {
     var isCorrupt: Bool { alarms.contains { $0.kind == .corrupt } }
     private var isFull: Bool { alarms.contains { $0.kind == .noSpace } }
 
-    init(_ database: borrowing BoltFile, of member: MemberID, _ settings: Settings) throws(EtcdFileError) {
+    init(_ database: borrowing BoltFile, of member: MemberID, _ release: EtcdRelease, _ settings: Settings) throws(EtcdFileError) {
+        self.release = release
         (self.member, self.settings) = (member, settings)
         let damage = EtcdFileError.invalid("\(database.name) is damaged: an alarm cannot be read")
         try database.forEach(in: "alarm") { (key, _) throws(EtcdFileError) in
@@ -43,11 +45,10 @@ public struct LogReplay {
     mutating func apply(_ request: LoggedRequest, to keyspace: inout Keyspace) throws(EtcdFileError) {
         let body = request.body
         switch request.kind {
-        case nil: throw .invalid("it is a request that etcd 3.4 to 3.6 do not have")
-        case .put: try apply(LoggedOperation(put: body), of: request, to: &keyspace)
-        case .delete: try apply(LoggedOperation(delete: body), of: request, to: &keyspace)
-        case .transaction:
-            try apply(LoggedOperation(transaction: body, skipsReads: !request.wasServed(by: member)), of: request, to: &keyspace)
+        case nil: throw .invalid("it is a request that etcd 3.4 to 3.7 do not have")
+        case .put, .delete, .transaction:
+            let writes = try writes(of: request, in: keyspace)
+            if !writes.isEmpty { keyspace.replay(writes) }
         case .compaction:
             guard !isCorrupt, body.signed(1) > compacted, body.number(1) <= keyspace.revision else { return }
             compacted = body.signed(1)
@@ -71,15 +72,34 @@ public struct LogReplay {
         }
     }
 
-    private func apply(_ operation: LoggedOperation, of request: LoggedRequest, to keyspace: inout Keyspace) throws(EtcdFileError) {
+    /// The writes of a put, a deletion or a transaction. Empty if etcd refused it.
+    private func writes(of request: LoggedRequest, in keyspace: borrowing Keyspace) throws(EtcdFileError) -> [ReplayedWrite] {
+        let body = request.body
+        if request.kind == .put { return try writes(of: LoggedOperation(put: body), request, in: keyspace) }
+        if request.kind == .delete { return try writes(of: LoggedOperation(delete: body), request, in: keyspace) }
+        let skipsReads = release != .from37 && !request.wasServed(by: member)
+        let found = try writes(of: LoggedOperation(transaction: body, skipsReads: skipsReads), request, in: keyspace)
+        guard release == .unknown, !found.isEmpty else { return found }
+        guard try !writes(of: LoggedOperation(transaction: body, skipsReads: false), request, in: keyspace).isEmpty else {
+            throw .invalid(
+                "etcd 3.7 refuses this transaction and earlier releases apply it, but the files do not show which one ran. "
+                    + "Start etcd again, and stop it with SIGTERM")
+        }
+        return found
+    }
+
+    private func writes(
+        of operation: LoggedOperation, _ request: LoggedRequest, in keyspace: borrowing Keyspace
+    ) throws(EtcdFileError) -> [ReplayedWrite] {
         guard !isCorrupt, !(isFull && operation.needsSpace(levels: 1)), let writes = operation.writes(to: keyspace, compacted: compacted),
             !writes.isEmpty
-        else { return }
+        else { return [] }
         if isFull && operation.needsSpace() || keyspace.isAuthOn && !operation.rights.allSatisfy({ request.surelyHas($0, in: keyspace) }) {
-            guard operation.rightsInEveryRelease.allSatisfy({ request.has($0, in: keyspace) }) else { return }
+            let demanded = release == .from37 ? operation.rights : operation.rightsInEveryRelease
+            guard demanded.allSatisfy({ request.has($0, in: keyspace) }) else { return [] }
             throw .invalid("the files do not show whether etcd permitted this transaction")
         }
-        keyspace.replay(writes)
+        return writes
     }
 
     /// Nil if etcd rejects the request for its form.

@@ -21,7 +21,7 @@ enum LoggedOperation {
 
     init(delete fields: ProtoFields) { self = .delete(fields.keys(1, end: 2), readsPrevious: fields.flag(3)) }
 
-    /// A member that has no client to answer skips the outermost reads, so they cannot fail the transaction there.
+    /// `skipsReads`: the outermost reads cannot fail the transaction (`EtcdRelease`).
     init(transaction fields: ProtoFields, skipsReads: Bool, depth: Int = 0) throws(EtcdFileError) {
         guard depth < Self.maxDepth else { throw .invalid("transactions are nested more than \(Self.maxDepth) deep") }
         func branch(_ field: Int) throws(EtcdFileError) -> [LoggedOperation] {

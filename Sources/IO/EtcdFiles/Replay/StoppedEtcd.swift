@@ -68,7 +68,8 @@ public struct StoppedEtcd {
         onto keyspace: inout Keyspace, through last: Index = .last, _ settings: LogReplay.Settings,
         progress: (Index, StoreSpace) throws(EtcdFileError) -> Void
     ) throws(EtcdFileError) {
-        var replay = try LogReplay(BoltFile(databasePath), of: log.member, settings)
+        let database = try BoltFile(databasePath)
+        var replay = try LogReplay(database, of: log.member, EtcdRelease(database, log, after: applied), settings)
         try log.forEachEntry(after: applied) { (index, entry) throws(EtcdFileError) in
             guard index <= last else { return }
             if !entry.changesMembers { try replay.apply(LoggedRequest(entry.data), to: &keyspace) }
@@ -86,7 +87,7 @@ extension EtcdFileError {
 
 extension BoltFile {
     public func checkAlarms() throws(EtcdFileError) {
-        guard try !LogReplay(self, of: 0, .init(electionTimeout: .zero, hash: { $0 })).isCorrupt else { throw .corrupt(name) }
+        guard try !LogReplay(self, of: 0, .unknown, .init(electionTimeout: .zero, hash: { $0 })).isCorrupt else { throw .corrupt(name) }
     }
 
     /// etcd's `consistent_index`.
