@@ -48,7 +48,8 @@ extension InspectArguments: Tool {
         if BackupFile.isFile(directory) { return Self.inspected(backup: directory, format) }
         let image: ReadOnlyDirectory
         do { image = try ReadOnlyDirectory(path: directory) } catch { return Self.refusal(error).printed }
-        let expander = DeltaExpander { Salvage.snapshot(in: image) }
+        var expander = DeltaExpander { Salvage.snapshot(in: image) }
+        if records { _ = Storage.inspect(image) { expander.announce($0.entries) } }
         var printer = RecordPrinter(format, from: Index(from), limit: limit ?? .max, expander: expander)
         let inspection = Storage.inspect(image) { frame in
             guard records else { return }
