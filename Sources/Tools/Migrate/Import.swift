@@ -91,6 +91,7 @@ extension ImportArguments: Tool {
                 } else {
                     try RestoreSource(etcdAt: path, follows: follow, loss, into: &keyspace)
                 }
+            if follow { keyspace.restore(keyspace.auth.markedAsCopy) }
             let followed = follow ? (isFile ? "HOST:PORT" : fromEtcd) : nil
             return try target.make(of: keyspace, from: source, followed: followed, connection.output ?? .text)
         } catch {

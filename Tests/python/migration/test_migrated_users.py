@@ -65,6 +65,62 @@ def test_the_mirror_takes_over_later_changes_of_users_and_renews_its_token(rig):
     store.tool(*mirror, "--switch-over")
     equal(refusal(store.get, b"app/1"), "etcdserver: invalid auth token")
     expect_reader(store, "late", "secret")
+    true(1 < store.ask("AuthStatus").authRevision < 100, "the switch-over restores etcd's revision of the users")
+
+
+def test_the_mirror_names_the_changes_of_users_that_it_would_undo(rig):
+    etcd = Etcd(rig).start()
+    etcd.ask("Put", key=b"app/1", value=b"1")
+    add_reader(etcd, "ann", "pw")
+    add_reader(etcd, "gone", "pw")
+    etcd.enable_auth("pw")
+    store = etcd.follower("--etcd-user", "root:pw", flags=["--password-hash", "bcrypt"])
+    mirror = ("mirror", "--from-etcd", etcd.endpoint, "--etcd-user", "root:pw")
+    etcd.ask("UserDelete", name="gone")
+    store.tool(*mirror, "--until-caught-up")
+    store.sign_in("root", "pw")
+
+    store.ask("UserAdd", name="prometheus", options={"no_password": True})
+    store.ask("RoleAdd", name="ops")
+    for goal in ["--switch-over"], ["--until-caught-up"], []:
+        said = store.tool(*mirror, *goal, status=2)
+        true("would delete user prometheus, delete role ops" in said and "--accept-loss" in said, said)
+    etcd.ask("Put", key=b"still open")
+    store.ask("UserDelete", name="prometheus")
+    store.ask("RoleDelete", role="ops")
+    store.tool(*mirror, "--until-caught-up")
+
+    # Changes in etcd do not hide those in the store.
+    for _ in range(5):
+        etcd.ask("UserChangePassword", name="ann", password="pw")
+    store.tool(*mirror, "--until-caught-up")
+    store.ask("UserChangePassword", name="ann", password="other")
+    store.ask("RoleGrantPermission", name="ann", perm={"permType": "READ", "key": b"secret"})
+    for _ in range(5):
+        etcd.ask("UserChangePassword", name="ann", password="pw")
+    said = store.tool(*mirror, "--switch-over", status=2)
+    true("would overwrite user ann, overwrite role ann" in said, said)
+    store.tool(*mirror, "--switch-over", "--accept-loss")
+    store.token = ""
+    expect_reader(store, "ann", "pw")
+
+
+def test_a_snapshot_for_etcd_names_every_user_that_it_locks_out(rig):
+    store = Server(rig).start()
+    store.ask("UserAdd", name="ann", password="pw")
+    store.ask("UserAdd", name="machine", options={"no_password": True})
+    store.tool("backup", "open.backup")
+    true("sign in to it: ann" in store.tool("etcd-snapshot", "open.backup", "open.db")["warnings"][0], "only a warning is needed")
+    store.enable_auth("pw")
+    for name, locked_out in ("root", "ann, root"), ("ann", "ann"):
+        store.stop()
+        said = store.tool("etcd-snapshot", store.data, "back.db", status=2)
+        true(re.search(f"sign in to it: {locked_out}\\b(?!,)", said) and not list(rig.directory.glob("back.db*")), said)
+        true(locked_out in store.tool("etcd-snapshot", store.data, f"{name}.db", "--accept-loss")["warnings"][-1], "no warning")
+        store.start("--password-hash", "bcrypt").sign_in("root", "pw")
+        store.ask("UserChangePassword", name=name, password="pw")
+    store.stop()
+    true("sign in" not in str(store.tool("etcd-snapshot", store.data, "back.db")), "all passwords have bcrypt now")
 
 
 def test_hashed_passwords_the_root_role_and_large_roles(rig):

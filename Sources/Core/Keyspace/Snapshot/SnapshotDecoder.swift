@@ -24,7 +24,8 @@ public struct SnapshotDecoder: ~Copyable {
     private var builder = MapBuilder()
     /// Once all keys are in; nil in one that only checks.
     private var map: OrderedMap?
-    private var auth = AuthTable()
+    /// Users and roles come before the keys.
+    public private(set) var auth = AuthTable()
     private var leases = LeaseTable()
     private var history = History()
     private var lastKey: Bytes?

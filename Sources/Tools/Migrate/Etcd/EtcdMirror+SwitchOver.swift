@@ -4,7 +4,6 @@ import Client
 import Console
 import EventLoop
 import GRPC
-import Glibc
 import Keyspace
 import Wire
 
@@ -15,26 +14,8 @@ extension EtcdMirror {
         // Nothing is behind revision 0: this only asks.
         position = try await ask("the store") { () throws(ClientError) in try await store.follow(MirrorBatch(after: 0)) }
         try await compareCounts("was the store imported from a different etcd")
-        try await bringUsers()
+        try await bringUsers(isLast: false)
         try await bringLeases()
-    }
-
-    /// Replaces the store's users and roles with etcd's, if its authentication is on. Only a snapshot shows the password hashes.
-    private func bringUsers() async throws(ToolError) {
-        let state = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdAuthState() }
-        guard state.isOn, state != authState else { return }
-        try await requireAdditions(to: "import etcd's users")
-        let download = try EtcdDownload(near: getenv("TMPDIR").map { String(cString: $0) } ?? "/var/tmp")
-        await download.fetch(from: etcd)
-        let users = try download.users()
-        guard users.isOn, users.revision >= state.revision ?? 0 else {
-            throw ToolError(
-                "etcd's snapshot does not include the latest change to its users", hint: "run the command again", code: .noAnswer)
-        }
-        var batch = MirrorBatch(after: 0)
-        batch.users = users
-        _ = try await ask("the store") { () throws(ClientError) in try await store.follow(batch) }
-        authState = state
     }
 
     func requireAdditions(to purpose: String) async throws(ToolError) {
@@ -106,7 +87,7 @@ extension EtcdMirror {
             guard position == last else { throw ToolError("interrupted at revision \(position) of \(last)", code: .noAnswer) }
             try await bringLeases(comparingAll: true)
             try await compareCounts("has etcd lost a change")
-            try await bringUsers()
+            try await bringUsers(isLast: true)
             held = try await holdLeases()
             try await endFollowing()
         } catch {

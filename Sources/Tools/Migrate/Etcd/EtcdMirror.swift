@@ -18,8 +18,9 @@ actor EtcdMirror {
     let store: Client
     let runner: Runner
     let startRelease: StartRelease
-    /// etcd's, when its users were last copied.
-    var authState: Wire.Etcd.AuthState?
+    let loss: LossGuard
+    /// etcd's users, as they were last copied.
+    var copied: (state: Wire.Etcd.AuthState, users: AuthTable)?
     /// The store's revision, as it last told.
     var position: UInt64 = 0
     /// The newest revision of etcd's that was heard of.
@@ -38,7 +39,8 @@ actor EtcdMirror {
     private static let batchChanges = 1_000
     private static let batchBytes = 1 << 20
 
-    init(etcd: Client, store: Client, runner: Runner, startRelease: @escaping StartRelease) {
+    init(etcd: Client, store: Client, loss: LossGuard, runner: Runner, startRelease: @escaping StartRelease) {
+        self.loss = loss
         (self.etcd, self.store, self.runner, self.startRelease) = (etcd, store, runner, startRelease)
     }
 

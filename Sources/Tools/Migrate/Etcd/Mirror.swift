@@ -26,7 +26,8 @@ struct MirrorArguments: ParsableCommand {
             releases all leases at once.
 
             If authentication is enabled in etcd, its users and roles replace the store's when the mirror starts and at the switch-over. \
-            --etcd-user also signs in to the store, unless another user is given for it.
+            If that would undo changes made in the store, the mirror names them and needs --accept-loss. --etcd-user also signs in to \
+            the store, unless another user is given for it.
 
             --to-etcd migrates back: it overwrites etcd's contents with this store's, then replicates each new revision. If etcd has data \
             that this store is not known to have had, it shows a preview and asks; --accept-loss answers yes. If the store requires a \
@@ -91,7 +92,7 @@ extension MirrorArguments: Tool {
         if releaseLeases { return blockingUntilInterrupted { await runner.releaseLeases(watching: etcd, advertised: advertised, loss) } }
         guard !withoutEtcd, let etcd else { return blockingUntilInterrupted { await runner.goOn(without: etcd, loss) } }
         guard fromEtcd != nil else { return runBack(EtcdReturn(etcd: etcd, store: store, loss: loss, runner: runner), goal) }
-        let mirror = EtcdMirror(etcd: etcd, store: store, runner: runner, startRelease: releaseStarter(connection, ownOptions))
+        let mirror = EtcdMirror(etcd: etcd, store: store, loss: loss, runner: runner, startRelease: releaseStarter(connection, ownOptions))
         return blockingUntilInterrupted { await mirror.run(goal) }
     }
 
