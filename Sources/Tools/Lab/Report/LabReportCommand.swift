@@ -33,8 +33,13 @@ extension LabReportArguments: Tool {
         do throws(ToolError) {
             // First, so that nobody waits for a report that cannot be kept.
             try Self.prepare(out)
-            try loss.checkReplacement(of: "\(out)/report.md", by: "a lab report") { $0.contains("members did under faults") }
-            try loss.checkReplacement(of: "\(out)/report.html", by: "a lab report") { $0.contains("<title>Swiftwater: ") }
+            // The text has no mark of its own, but is always written with the page.
+            var hasPage = false
+            try loss.checkReplacement(of: "\(out)/report.html", by: "a lab report") { start in
+                hasPage = start.contains("<title>Swiftwater: ")
+                return hasPage
+            }
+            try loss.checkReplacement(of: "\(out)/report.md", by: "a lab report") { _ in hasPage }
             let report = try run(LabRig(server: Program.siblingProgram("swiftwaterd")))
             try writeSmallFile("\(out)/report.md", report.markdown)
             try writeSmallFile("\(out)/report.html", report.html)
