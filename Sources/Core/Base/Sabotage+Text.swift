@@ -75,7 +75,7 @@ extension Sabotage {
         case .watchMissesFirst, .watchToldTwice, .watchSkipsCompacted, .busyWatcherSkips, .progressOvertakes, .futureWatchGoesBack: 48
         case .leaseTimeNotRenewed, .keepAliveUnconfirmed, .oldLeaderEndsLeases, .leaseAlwaysRenewed: 49
         case .olderRevisionInSnapshot, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime: 47
-        case .retentionByWallClock, .clockStepNotArchived, .slowLeaderOnTime: 47
+        case .retentionByWallClock, .ownRetentionApplies, .clockStepNotArchived, .slowLeaderOnTime: 47
         case .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: 48
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: 48
         case .noReservedShare, .lockWithoutKey, .lockSkipsQueue, .lockOrderedByWrite, .lockWaiterForgotten, .lockIndexOutdated: 49
@@ -237,6 +237,7 @@ extension Sabotage {
         case .uncommittedArchived: "entries are archived when they are in the leader's log, before they are committed"
         case .baseMisnamed: "a base is named by the index at which it was requested, not by the one that it holds"
         case .retentionDropsBase: "retention removes every old base, also the one that the oldest kept point starts from"
+        case .ownRetentionApplies: "a leader with a shorter retention removes what the other voters keep"
         case .retentionByWallClock: "retention takes the age of a base from the wall clock alone"
         case .clockStepNotArchived: "a leader does not record in the archive that its wall clock has jumped"
         case .slowLeaderOnTime: "a leader dates its entries by when it applied them, however long after their commit"
@@ -387,7 +388,7 @@ extension Sabotage {
         case .olderRevisionInSnapshot: "etcd, issues 13766, 14685 and 17780"
         case .fullDiskCompacts: "etcd, issue 18667"
         case .uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime: "Swiftwater itself"
-        case .retentionByWallClock, .clockStepNotArchived, .slowLeaderOnTime: "Swiftwater itself"
+        case .retentionByWallClock, .ownRetentionApplies, .clockStepNotArchived, .slowLeaderOnTime: "Swiftwater itself"
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: "Swiftwater itself"
         case .lockWithoutKey, .lockSkipsQueue, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen:
             "Swiftwater itself"

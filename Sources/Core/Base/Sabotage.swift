@@ -245,6 +245,7 @@
     case baseMisnamed = "base-misnamed"
     case retentionDropsBase = "retention-drops-base"
     case retentionByWallClock = "retention-by-wall-clock"
+    case ownRetentionApplies = "own-retention-applies"
     case clockStepNotArchived = "clock-step-not-archived"
     case slowLeaderOnTime = "slow-leader-on-time"
     case lateEntriesOnTime = "late-entries-on-time"

@@ -83,7 +83,7 @@ extension Archiver {
         case .idle where !isFinishing && moment.now >= bases.pruneDue:
             guard let timeline, ledTerm != nil, claim?.term == ledTerm else { return }
             (bases.step, bases.pruneDue) = (.pruning, moment.now + limits.prunePause)
-            let period = max(limits.retention, bases.retention)
+            let period = limits.sabotage == .ownRetentionApplies ? limits.retention : max(limits.retention, bases.retention)
             let retention = Retention(
                 periodMs: period.milliseconds, nowMs: moment.wallMs, lastIndex: end?.index ?? 0, logMs: end?.logMs ?? 0,
                 oldThrough: times.lastIndex(olderThan: period, at: moment.now), sabotage: limits.sabotage)

@@ -191,7 +191,7 @@ extension Sabotage {
 
     fileprivate var isOfArchive: Bool {
         [.uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime].contains(self)
-            || [.retentionByWallClock, .clockStepNotArchived, .slowLeaderOnTime].contains(self)
+            || [.retentionByWallClock, .ownRetentionApplies, .clockStepNotArchived, .slowLeaderOnTime].contains(self)
     }
 
     fileprivate var isOfInstallation: Bool {

@@ -1,5 +1,6 @@
 @_spi(Sabotage) import Archive
 @_spi(Sabotage) import Base
+import Consensus
 import Keyspace
 import Node
 @_spi(Sabotage) import Replica
@@ -31,6 +32,11 @@ final class SimulatedArchive {
     var dice: SplitMix64
     /// By a member's number.
     var processes: [Process?]
+    /// What each member has on its disk, by its number.
+    var retentions: [VoterRetentions]
+    /// The number of the member whose retention is shorter than the others', and whether it has ever been the only voter.
+    let oddMember: Int
+    var hasOddMemberBeenAlone = false
     var jobs = Slab<Job>()
     var awayUntil: UInt64 = 0
     /// When any member first applied each entry.
@@ -45,12 +51,20 @@ final class SimulatedArchive {
     init(_ plan: Plan, members: Int) {
         dice = SplitMix64(seed: Stream.archive.seed(of: plan.seed))
         processes = Array(repeating: nil, count: members + 1)
+        retentions = Array(repeating: VoterRetentions(), count: members + 1)
+        oddMember = 1 + Int(plan.seed % UInt64(plan.members))
         limits.retention = .seconds([5, 20, 600][Int(dice.next(below: 3))])
         limits.segmentBytes = [2 << 10, 64 << 10][Int(dice.next(below: 2))]
         limits.replayCost = [128 << 10, 1 << 20][Int(dice.next(below: 2))]
         limits.shipPause = .milliseconds([100, 300][Int(dice.next(below: 2))])
         (limits.firstBackoff, limits.longestBackoff) = (.milliseconds(50), .milliseconds(300))
         limits.sabotage = plan.replicaLimits.sabotage
+    }
+
+    func limits(of member: Int) -> ArchiveLimits {
+        var own = limits
+        if member == oddMember { own.retention = .seconds(2) }
+        return own
     }
 
     func noteWallError(_ ms: Int) {
@@ -84,7 +98,9 @@ extension World {
     func noteForArchive(_ member: Machine, _ process: Machine.Process, _ shared: SimulatedArchive) {
         while shared.appliedMs.count < oracle.digests.count { shared.appliedMs.append(archiveMs) }
         if shared.processes[member.number]?.incarnation != member.incarnation {
-            shared.processes[member.number] = .init(incarnation: member.incarnation, archiver: Archiver(cluster: 1, limits: shared.limits))
+            let archiver = Archiver(cluster: 1, limits: shared.limits(of: member.number))
+            shared.processes[member.number] = .init(incarnation: member.incarnation, archiver: archiver)
+            shared.retentions[member.number] = VoterRetentions(lines: shared.retentions[member.number].lines)
         }
         while shared.appendedMs.count < process.node.replica.logEnds.last.rawValue { shared.appendedMs.append(archiveMs) }
         let moment = moment(of: member)
@@ -102,6 +118,7 @@ extension World {
         change(&own, process)
         // Nobody may wait for an answer when the run ends.
         guard now + 500_000_000 < (plan.storm + plan.calm).nanoseconds else { return }
+        own.archiver.retain(for: shareRetention(of: member, process, shared))
         own.archiver.advance(process.node.replica, own.times, at: moment(of: member))
         process.node.replica.neededByArchive = own.archiver.neededEntry
         for event in exchange(&own.archiver.events, with: []) {
@@ -118,6 +135,22 @@ extension World {
                 queue.add(.archiveJob, at: now + shared.dice.next(below: slowest), number: number)
             }
         }
+    }
+
+    /// Exchanges retentions with the member's peers, and returns the period that applies.
+    private func shareRetention(of member: Machine, _ process: Machine.Process, _ shared: SimulatedArchive) -> Interval? {
+        let retention = shared.limits(of: member.number).retention
+        let configuration = process.node.replica.configuration
+        let id = process.node.replica.id
+        shared.retentions[member.number].note(process.node.peerArchives, in: configuration, own: id, retention: retention)
+        var settings = ArchiveSettings()
+        settings.retentionMs = retention.milliseconds
+        settings.longestRetentionMs = shared.retentions[member.number].longestHeardMs
+        process.node.announce(settings)
+        if member.number == shared.oddMember, configuration.members.filter(\.isVoter).map(\.id) == [id] {
+            shared.hasOddMemberBeenAlone = true
+        }
+        return shared.retentions[member.number].period
     }
 
     func give(_ answer: Answer, toArchiverOf member: Machine, _ lane: Archiver.Lane) {

@@ -15,10 +15,10 @@ extension World {
         do { try shared.archive.load(object, into: &keyspace) { _ in } } catch { report("archive", member, "stored a base: \(error)") }
     }
 
-    /// After a removal, the oldest base is still from before the retention period, whatever the wall clocks say.
+    /// After a removal, the oldest base is still from before the voters' longest retention, whatever the wall clocks say.
     func checkRetention(by member: Machine, _ shared: SimulatedArchive) {
         guard let oldest = try? archiveCatalog(shared)?.bases.first?.end else { return report("archive", member, "removed every base") }
-        let periodMs = shared.limits.retention.milliseconds
+        let periodMs = (shared.hasOddMemberBeenAlone ? shared.limits(of: shared.oddMember) : shared.limits).retention.milliseconds
         var isOld = oldest.wallMs + periodMs <= archiveMs + SimulatedArchive.skewMs
         if shared.hasWrongClocks {
             // The other witnesses are monotonic clocks, which drift and leap, and the log's time begins with the proposal.
