@@ -140,7 +140,8 @@ extension [ClientError.Attempt] {
         // The endpoint stands before the reason anyhow.
         let reason = String(reason.trimmingPrefix("cannot connect to \(endpoint): ").trimmingPrefix("\(endpoint) "))
         if let place = firstIndex(where: { $0.endpoint == endpoint }) {
-            self[place].reason = reason
+            // The caller's deadline often cuts the last attempt short, and that must not hide why the others were refused.
+            if reason != ClientError.silence { self[place].reason = reason }
             self[place].count += 1
         } else {
             append(ClientError.Attempt(endpoint: endpoint, reason: reason, count: 1))
