@@ -46,6 +46,7 @@ final class ArchiveRunner: @unchecked Sendable {
         (self.options, archive, self.log) = (options, options.archive, log)
         archiver = Archiver(cluster: engine.node.identity.cluster, limits: options.limits)
         engine.node.replica.neededByArchive = archiver.neededEntry
+        if !Compression.isSound { log.warning("this build compresses wrongly, so the archive is stored uncompressed: report this bug") }
         timer = EventLoop.Timer(loop) { [unowned self] in tick() }
         timer?.start(after: .zero, repeating: .milliseconds(100))
     }

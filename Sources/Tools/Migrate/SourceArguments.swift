@@ -32,12 +32,10 @@ struct SourceArguments: ParsableArguments {
         at point: RestoreTarget?, in program: Program, bufferedNear path: String, into keyspace: inout Keyspace
     ) throws(ToolError) -> RestoreSource {
         guard let point else { return try RestoreSource(source, bufferedNear: path, loss, into: &keyspace) }
-        let found = try access.restore(source, to: point, in: program, into: &keyspace)
+        let (found, lastMs) = try access.restore(source, to: point, in: program, into: &keyspace)
         var restored = RestoreSource(found, keyspace)
         // The old cluster has run beyond the restored point.
-        do { restored.activeMs = try access.open(source, in: program).lastMs(of: found.timeline) } catch {
-            throw ToolError(error, at: source)
-        }
+        restored.activeMs = lastMs
         return restored
     }
 }

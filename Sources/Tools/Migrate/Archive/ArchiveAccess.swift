@@ -20,28 +20,37 @@ struct ArchiveAccess: ParsableArguments {
         return try ArchiveURL(url).open(keyFile: keyFile)
     }
 
-    /// Replays the archive up to `target`, with a progress bar.
+    /// Replays the archive up to `target`, with a progress bar. `lastMs` is the time of the timeline's end, which may be later.
     func restore(_ url: String, to target: RestoreTarget, in program: Program, into keyspace: inout Keyspace) throws(ToolError)
-        -> Restoration
+        -> (found: Restoration, lastMs: UInt64)
     {
-        let found = try replay(url, to: target, TimelineChoice(named: timeline), in: program, into: &keyspace)
+        let found: Restoration
+        let lastMs: UInt64
+        do {
+            let archive = try open(url, in: program)
+            found = try replay(archive, to: target, TimelineChoice(named: timeline), into: &keyspace)
+            lastMs = try archive.lastMs(of: found.timeline)
+        } catch {
+            throw ToolError(error, at: url)
+        }
         if let silence = found.silence { throw ToolError("\(url): \(silence)", hint: "to restore all that was archived, omit --at") }
-        return found
+        return (found, lastMs)
     }
 
     /// The same for a caller that handles `Restoration.silence` itself.
     func replay(
         _ url: String, to target: RestoreTarget, _ choice: TimelineChoice, in program: Program, into keyspace: inout Keyspace
     ) throws(ToolError) -> Restoration {
+        do { return try replay(open(url, in: program), to: target, choice, into: &keyspace) } catch { throw ToolError(error, at: url) }
+    }
+
+    private func replay(
+        _ archive: Archive, to target: RestoreTarget, _ choice: TimelineChoice, into keyspace: inout Keyspace
+    ) throws(ArchiveError) -> Restoration {
         let bar = ProgressBar()
         defer { bar.clear() }
-        do {
-            let archive = try open(url, in: program)
-            return try archive.restore(try archive.plan(target, choice), into: &keyspace) { done, total in
-                bar.show(UInt64(done), of: UInt64(total), "replayed \(ProgressBar.size(UInt64(done))) of the archive")
-            }
-        } catch {
-            throw ToolError(error, at: url)
+        return try archive.restore(try archive.plan(target, choice), into: &keyspace) { done, total in
+            bar.show(UInt64(done), of: UInt64(total), "replayed \(ProgressBar.size(UInt64(done))) of the archive")
         }
     }
 }
