@@ -37,6 +37,9 @@ struct NearMisses {
 
     private func misspelling(_ name: String) -> String? {
         guard let (candidate, edits) = nearest(to: name, among: names), candidate.count > Self.shortLength else { return nil }
+        // `CLIENT_CERT_PATH` is two edits from `CLIENT_CERT_AUTH`, but names a file.
+        func endsInPlace(_ name: String) -> Bool { Self.places.contains(name.split(separator: "-").last ?? "") }
+        guard !endsInPlace(name) || endsInPlace(candidate) || edits == 1 else { return nil }
         return edits <= (candidate.count < 14 ? 1 : 2) ? candidate : nil
     }
 

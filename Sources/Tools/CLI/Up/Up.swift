@@ -50,7 +50,7 @@ package struct Up: Sendable {
             return await run(isNew: isNew, token: plan.enablesFaults ? try laboratoryToken() : nil, try credentials())
         } catch {
             print("swiftwater up: \(error)")
-            return .clusterError
+            return error.code == .usage ? .usage : .clusterError
         }
     }
 
