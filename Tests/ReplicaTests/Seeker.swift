@@ -23,6 +23,8 @@ struct Seeker {
         let address = all.first { $0.name == name }?.address ?? HostPort(host: name, port: 1)
         let place = StartPlace(listen: address, address: address, isAdvertised: false, Advertisement(token: token))
         search = ClusterSearch(Identity(member: id, name: name), at: place, settings, destination: nil, now: .zero)
+        // It has no archive, and no data that was set aside.
+        if mode != .auto { search.earlier = .nothing }
     }
 
     var hello: Hello { search.hello(to: 0) }

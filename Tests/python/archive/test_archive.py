@@ -263,6 +263,7 @@ def test_users_are_archived_and_a_forced_cluster_goes_on_archiving(archiving):
     cluster.cli("auth", "enable")
     cluster.stop()
     shutil.rmtree(archiving.archive)
+    archiving.archive.mkdir()
     for word, flags in [("restarted", []), ("forced", ["--force-new-cluster"])]:
         cluster[0].flags += flags
         cluster.start()

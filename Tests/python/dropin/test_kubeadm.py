@@ -22,7 +22,9 @@ def test_kubeadm_grows_the_cluster_to_three_members_and_shrinks_it(plane):
     plane.first.ctl(f"--endpoints={','.join(node.client_url for node in plane.nodes[1:])}", "move-leader", f"{plane.members()[2]['ID']:x}")
     for node in reversed(plane.nodes[1:]):
         plane.reset(node)
-        assert node.wait_for_exit() == 0
+        # kubeadm may delete the data before the member has stored its own removal. That write then fails, and stops it.
+        status = node.wait_for_exit()
+        assert status == 0 or (status == 1 and "failed: No such file or directory" in node.log().splitlines()[-1])
         plane.first.wait_until_ready()
         assert_healthy_voters(plane)
         written[f"without-{node.name}"] = create(plane.api(), f"without-{node.name}")
