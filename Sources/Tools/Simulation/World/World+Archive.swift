@@ -47,6 +47,8 @@ final class SimulatedArchive {
     private(set) var hasWrongClocks = false
     /// The largest error of a wall clock whose times can be mistaken for true times of the run.
     private(set) var plausibleErrorMs: UInt64 = 0
+    /// To a member, a leap of its monotonic clock looks like a pause during which its wall clock was set back by as much.
+    private(set) var apparentSetBackMs: UInt64 = 0
 
     init(_ plan: Plan, members: Int) {
         dice = SplitMix64(seed: Stream.archive.seed(of: plan.seed))
@@ -70,6 +72,11 @@ final class SimulatedArchive {
     func noteWallError(_ ms: Int) {
         hasWrongClocks = hasWrongClocks || ms != 0
         if ms.magnitude < 300_000 { plausibleErrorMs = max(plausibleErrorMs, UInt64(ms.magnitude)) }
+    }
+
+    /// A member ignores steps of up to a second.
+    func noteLeap(_ leap: Interval) {
+        if leap > .seconds(1) { apparentSetBackMs = max(apparentSetBackMs, leap.milliseconds) }
     }
 }
 

@@ -55,7 +55,7 @@ extension World {
             guard error.kind == .notHeld else { throw error }
             return statistics.refusedRestores += 1
         }
-        if shared.appliedMs[Int(found.point.index.rawValue) - 1] > timeMs + shared.plausibleErrorMs {
+        if shared.appliedMs[Int(found.point.index.rawValue) - 1] > timeMs + shared.plausibleErrorMs + shared.apparentSetBackMs {
             report("archive", "a restore to \(WallTime.text(timeMs)) holds entry \(found.point.index), which was applied later")
         }
         // The archive's last entry may have been applied late, when later ones were committed already.

@@ -179,6 +179,7 @@ extension World {
         case .leap(let number, let interval):
             members[number - 1].clock.leap(interval)
             leapt += interval.nanoseconds
+            archive?.noteLeap(interval)
             // A promise of silence that it gave before ends too early; leases that count on it may outlive it by that much.
             leaptUntil = now + 2 * plan.parameters.electionTimeout.lowerBound.nanoseconds
             rearm(members[number - 1])
