@@ -203,7 +203,7 @@ def test_no_directory_is_made_for_a_path_that_a_shell_should_have_expanded(rig):
         code, errors = attempt(rig, arguments)
         assert code and "only a shell expands" in errors, arguments
     assert "only a shell expands" in rig.swiftwater("restore", "backup", "--data-dir=~/d", status=64).stderr
-    assert "only a shell expands" in rig.run(*OWN_NETWORK, rig.binaries / "swiftwater", "up", "--data-dir=~/d", status=64).stderr
+    assert "only a shell expands" in rig.run(*OWN_NETWORK, rig.binaries / "swiftwater", "up", "--data-dir=~/d", status=64).stdout
     (rig.directory / "~").mkdir()
     assert attempt(rig, "--data-dir ~/d") == (0, "")
 
