@@ -134,7 +134,7 @@ final class BackupTarget: Sendable {
                     let hadOrigin = state.decoder.origin != nil
                     do throws(BackupFault) { try state.decoder.feed(piece.data) } catch { throw Self.damaged(error) }
                     // A refusal need not wait for the whole transfer.
-                    if !hadOrigin, let origin = state.decoder.origin { try file.checkReplacement(by: origin, loss) }
+                    if !hadOrigin, state.decoder.origin != nil { try file.checkReplacementByBackup(loss) }
                     try file.append(piece.data.array)
                 } catch {
                     state.problem = error

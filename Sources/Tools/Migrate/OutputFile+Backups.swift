@@ -6,7 +6,7 @@ import Keyspace
 
 /// A backup or an export replaces a file of its own kind. It keeps that file under another name if it does not supersede it.
 extension OutputFile {
-    func checkReplacement(by new: BackupOrigin, _ loss: LossGuard) throws(ToolError) {
+    func checkReplacementByBackup(_ loss: LossGuard) throws(ToolError) {
         guard isFile else { return }
         try loss.checkReplacement(of: name, by: "a backup") { _ in holdsBackup }
     }
@@ -18,7 +18,7 @@ extension OutputFile {
 
     /// Checks again, because the file may have been replaced meanwhile. Returns remarks for the user.
     func commit(_ new: BackupOrigin, _ loss: LossGuard) throws(ToolError) -> [String] {
-        try checkReplacement(by: new, loss)
+        try checkReplacementByBackup(loss)
         guard replacesData, holdsBackup else { return try commit(keeping: nil) }
         guard let old = try? BackupFile(name).origin() else {
             return try commit(keeping: KeptFile(suffix: modificationTime, reason: "is of unknown origin"))

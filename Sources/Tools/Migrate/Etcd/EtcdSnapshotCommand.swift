@@ -69,7 +69,7 @@ extension EtcdSnapshotArguments: Tool {
         let content = SnapshotEncoder(store, term: 1, configurationIndex: 0, configuration: Bytes())
         let head = BackupEncoder(content, cluster: cluster, member: 0, takenMs: wallMilliseconds()).head
         let origin = BackupOrigin(head: head, content: content.head)
-        try target.checkReplacement(by: origin, input.loss)
+        try target.checkReplacementByBackup(input.loss)
         var encoder = EtcdSnapshotEncoder(KeyspaceExport(store), origin: origin, pieceBytes: Self.pieceBytes)
         while let piece = encoder.next() { try target.append(piece.array) }
         return try target.commit(origin, input.loss)
