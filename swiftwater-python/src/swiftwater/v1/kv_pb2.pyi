@@ -162,44 +162,52 @@ class GatherResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[GatheredResult, _Mapping]]] = ...) -> None: ...
 
 class GatheredCall(_message.Message):
-    __slots__ = ["append", "get", "increment", "set", "strlen"]
+    __slots__ = ["append", "get", "increment", "set", "strlen", "traceparent", "transact"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     INCREMENT_FIELD_NUMBER: _ClassVar[int]
     SET_FIELD_NUMBER: _ClassVar[int]
     STRLEN_FIELD_NUMBER: _ClassVar[int]
+    TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    TRANSACT_FIELD_NUMBER: _ClassVar[int]
     append: AppendRequest
     get: GetRequest
     increment: IncrementRequest
     set: SetRequest
     strlen: StrlenRequest
-    def __init__(self, get: _Optional[_Union[GetRequest, _Mapping]] = ..., set: _Optional[_Union[SetRequest, _Mapping]] = ..., strlen: _Optional[_Union[StrlenRequest, _Mapping]] = ..., append: _Optional[_Union[AppendRequest, _Mapping]] = ..., increment: _Optional[_Union[IncrementRequest, _Mapping]] = ...) -> None: ...
+    traceparent: str
+    transact: TransactRequest
+    def __init__(self, get: _Optional[_Union[GetRequest, _Mapping]] = ..., set: _Optional[_Union[SetRequest, _Mapping]] = ..., strlen: _Optional[_Union[StrlenRequest, _Mapping]] = ..., append: _Optional[_Union[AppendRequest, _Mapping]] = ..., transact: _Optional[_Union[TransactRequest, _Mapping]] = ..., increment: _Optional[_Union[IncrementRequest, _Mapping]] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class GatheredResult(_message.Message):
-    __slots__ = ["append", "error", "get", "increment", "set", "strlen"]
+    __slots__ = ["append", "error", "get", "increment", "set", "strlen", "transact"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     INCREMENT_FIELD_NUMBER: _ClassVar[int]
     SET_FIELD_NUMBER: _ClassVar[int]
     STRLEN_FIELD_NUMBER: _ClassVar[int]
+    TRANSACT_FIELD_NUMBER: _ClassVar[int]
     append: AppendResponse
     error: CallError
     get: GetResponse
     increment: IncrementResponse
     set: SetResponse
     strlen: StrlenResponse
-    def __init__(self, error: _Optional[_Union[CallError, _Mapping]] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., set: _Optional[_Union[SetResponse, _Mapping]] = ..., strlen: _Optional[_Union[StrlenResponse, _Mapping]] = ..., append: _Optional[_Union[AppendResponse, _Mapping]] = ..., increment: _Optional[_Union[IncrementResponse, _Mapping]] = ...) -> None: ...
+    transact: TransactResponse
+    def __init__(self, error: _Optional[_Union[CallError, _Mapping]] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., set: _Optional[_Union[SetResponse, _Mapping]] = ..., strlen: _Optional[_Union[StrlenResponse, _Mapping]] = ..., append: _Optional[_Union[AppendResponse, _Mapping]] = ..., transact: _Optional[_Union[TransactResponse, _Mapping]] = ..., increment: _Optional[_Union[IncrementResponse, _Mapping]] = ...) -> None: ...
 
 class GetRequest(_message.Message):
-    __slots__ = ["at_revision", "consistency", "key"]
+    __slots__ = ["at_revision", "consistency", "key", "without_value"]
     AT_REVISION_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    WITHOUT_VALUE_FIELD_NUMBER: _ClassVar[int]
     at_revision: int
     consistency: Consistency
     key: bytes
-    def __init__(self, key: _Optional[bytes] = ..., at_revision: _Optional[int] = ..., consistency: _Optional[_Union[Consistency, str]] = ...) -> None: ...
+    without_value: bool
+    def __init__(self, key: _Optional[bytes] = ..., without_value: bool = ..., at_revision: _Optional[int] = ..., consistency: _Optional[_Union[Consistency, str]] = ...) -> None: ...
 
 class GetResponse(_message.Message):
     __slots__ = ["created", "header", "lease", "revision", "value", "version"]
@@ -430,11 +438,12 @@ class ResponseHeader(_message.Message):
     def __init__(self, applied_index: _Optional[int] = ..., leader_heard_ms: _Optional[int] = ...) -> None: ...
 
 class SetRequest(_message.Message):
-    __slots__ = ["keep_lease", "keep_value", "key", "lease", "request_id", "ttl_ms", "value", "with_previous"]
+    __slots__ = ["keep_lease", "keep_value", "key", "lease", "may_create", "request_id", "ttl_ms", "value", "with_previous"]
     KEEP_LEASE_FIELD_NUMBER: _ClassVar[int]
     KEEP_VALUE_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
+    MAY_CREATE_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
@@ -443,11 +452,12 @@ class SetRequest(_message.Message):
     keep_value: bool
     key: bytes
     lease: int
+    may_create: bool
     request_id: RequestId
     ttl_ms: int
     value: Value
     with_previous: bool
-    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[_Union[Value, _Mapping]] = ..., lease: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., keep_value: bool = ..., keep_lease: bool = ..., with_previous: bool = ..., request_id: _Optional[_Union[RequestId, _Mapping]] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[_Union[Value, _Mapping]] = ..., lease: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., keep_value: bool = ..., keep_lease: bool = ..., with_previous: bool = ..., request_id: _Optional[_Union[RequestId, _Mapping]] = ..., may_create: bool = ...) -> None: ...
 
 class SetResponse(_message.Message):
     __slots__ = ["previous", "revision"]

@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 from swiftwater.v1 import kv_pb2 as swiftwater_dot_v1_dot_kv__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19swiftwater/v1/lease.proto\x12\rswiftwater.v1\x1a\x16swiftwater/v1/kv.proto\"/\n\x11LeaseGrantRequest\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0e\n\x06ttl_ms\x18\x02 \x01(\x04\">\n\x12LeaseGrantResponse\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0e\n\x06ttl_ms\x18\x02 \x01(\x04J\x04\x08\x0f\x10\x10R\x06header\"#\n\x15LeaseKeepAliveRequest\x12\n\n\x02id\x18\x01 \x01(\x04\"B\n\x16LeaseKeepAliveResponse\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0e\n\x06ttl_ms\x18\x02 \x01(\x04J\x04\x08\x0f\x10\x10R\x06header\" \n\x12LeaseRevokeRequest\x12\n\n\x02id\x18\x01 \x01(\x04\"5\n\x13LeaseRevokeResponse\x12\x10\n\x08revision\x18\x01 \x01(\x04J\x04\x08\x0f\x10\x10R\x06header\"L\n\x16LeaseTimeToLiveRequest\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x11\n\twith_keys\x18\x02 \x01(\x08\x12\x13\n\x0bstart_after\x18\x03 \x01(\x0c\"p\n\x17LeaseTimeToLiveResponse\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0e\n\x06ttl_ms\x18\x02 \x01(\x04\x12\x0f\n\x07left_ms\x18\x03 \x01(\x04\x12\x0c\n\x04keys\x18\x04 \x03(\x0c\x12\x0c\n\x04more\x18\x05 \x01(\x08J\x04\x08\x0f\x10\x10R\x06header\"6\n\x10LeaseListRequest\x12\x13\n\x0bstart_after\x18\x01 \x01(\x04\x12\r\n\x05limit\x18\x02 \x01(\x04\"Y\n\x11LeaseListResponse\x12(\n\x06leases\x18\x01 \x03(\x0b\x32\x18.swiftwater.v1.LeaseInfo\x12\x0c\n\x04more\x18\x02 \x01(\x08J\x04\x08\x0f\x10\x10R\x06header\"\'\n\tLeaseInfo\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0e\n\x06ttl_ms\x18\x02 \x01(\x04\"O\n\x0bLockRequest\x12\x0c\n\x04name\x18\x01 \x01(\x0c\x12\r\n\x05lease\x18\x02 \x01(\x04\x12#\n\x05value\x18\x03 \x01(\x0b\x32\x14.swiftwater.v1.Value\"\x86\x01\n\x0cLockResponse\x12\x0c\n\x04held\x18\x01 \x01(\x08\x12\x0b\n\x03key\x18\x02 \x01(\x0c\x12\r\n\x05token\x18\x03 \x01(\x04\x12\x10\n\x08revision\x18\x04 \x01(\x04\x12\x12\n\ncluster_id\x18\x05 \x01(\x06\x12\x14\n\x0c\x62locking_key\x18\x06 \x01(\x0c\x12\x10\n\x08obstacle\x18\x07 \x01(\t2\xef\x03\n\x05Lease\x12L\n\x05Grant\x12 .swiftwater.v1.LeaseGrantRequest\x1a!.swiftwater.v1.LeaseGrantResponse\x12\\\n\tKeepAlive\x12$.swiftwater.v1.LeaseKeepAliveRequest\x1a%.swiftwater.v1.LeaseKeepAliveResponse(\x01\x30\x01\x12O\n\x06Revoke\x12!.swiftwater.v1.LeaseRevokeRequest\x1a\".swiftwater.v1.LeaseRevokeResponse\x12[\n\nTimeToLive\x12%.swiftwater.v1.LeaseTimeToLiveRequest\x1a&.swiftwater.v1.LeaseTimeToLiveResponse\x12I\n\x04List\x12\x1f.swiftwater.v1.LeaseListRequest\x1a .swiftwater.v1.LeaseListResponse\x12\x41\n\x04Lock\x12\x1a.swiftwater.v1.LockRequest\x1a\x1b.swiftwater.v1.LockResponse0\x01\x42\x39\n\rswiftwater.v1B\nLeaseProtoP\x01Z\x1aswiftwater/v1;swiftwaterv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19swiftwater/v1/lease.proto\x12\rswiftwater.v1\x1a\x16swiftwater/v1/kv.proto\"/\n\x11LeaseGrantRequest\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0e\n\x06ttl_ms\x18\x02 \x01(\x04\">\n\x12LeaseGrantResponse\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0e\n\x06ttl_ms\x18\x02 \x01(\x04J\x04\x08\x0f\x10\x10R\x06header\"#\n\x15LeaseKeepAliveRequest\x12\n\n\x02id\x18\x01 \x01(\x04\"B\n\x16LeaseKeepAliveResponse\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0e\n\x06ttl_ms\x18\x02 \x01(\x04J\x04\x08\x0f\x10\x10R\x06header\"M\n\x12LeaseRevokeRequest\x12\n\n\x02id\x18\x01 \x01(\x04\x12+\n\tabandoned\x18\x02 \x01(\x0b\x32\x18.swiftwater.v1.RequestId\"5\n\x13LeaseRevokeResponse\x12\x10\n\x08revision\x18\x01 \x01(\x04J\x04\x08\x0f\x10\x10R\x06header\"L\n\x16LeaseTimeToLiveRequest\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x11\n\twith_keys\x18\x02 \x01(\x08\x12\x13\n\x0bstart_after\x18\x03 \x01(\x0c\"p\n\x17LeaseTimeToLiveResponse\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0e\n\x06ttl_ms\x18\x02 \x01(\x04\x12\x0f\n\x07left_ms\x18\x03 \x01(\x04\x12\x0c\n\x04keys\x18\x04 \x03(\x0c\x12\x0c\n\x04more\x18\x05 \x01(\x08J\x04\x08\x0f\x10\x10R\x06header\"+\n\rExpiryRequest\x12\x0b\n\x03key\x18\x01 \x01(\x0c\x12\r\n\x05renew\x18\x02 \x01(\x08\"^\n\x0e\x45xpiryResponse\x12\x0e\n\x06\x65xists\x18\x01 \x01(\x08\x12\r\n\x05lease\x18\x02 \x01(\x04\x12\x0e\n\x06ttl_ms\x18\x03 \x01(\x04\x12\x0f\n\x07left_ms\x18\x04 \x01(\x04J\x04\x08\x0f\x10\x10R\x06header\"6\n\x10LeaseListRequest\x12\x13\n\x0bstart_after\x18\x01 \x01(\x04\x12\r\n\x05limit\x18\x02 \x01(\x04\"Y\n\x11LeaseListResponse\x12(\n\x06leases\x18\x01 \x03(\x0b\x32\x18.swiftwater.v1.LeaseInfo\x12\x0c\n\x04more\x18\x02 \x01(\x08J\x04\x08\x0f\x10\x10R\x06header\"\'\n\tLeaseInfo\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x0e\n\x06ttl_ms\x18\x02 \x01(\x04\"^\n\x0bLockRequest\x12\x0c\n\x04name\x18\x01 \x01(\x0c\x12\r\n\x05lease\x18\x02 \x01(\x04\x12#\n\x05value\x18\x03 \x01(\x0b\x32\x14.swiftwater.v1.Value\x12\r\n\x05token\x18\x04 \x01(\x04\"\x90\x01\n\x0e\x43ontendRequest\x12\x0c\n\x04name\x18\x01 \x01(\x0c\x12\r\n\x05lease\x18\x02 \x01(\x04\x12#\n\x05value\x18\x03 \x01(\x0b\x32\x14.swiftwater.v1.Value\x12\x0e\n\x06ttl_ms\x18\x04 \x01(\x04\x12,\n\nrequest_id\x18\x08 \x01(\x0b\x32\x18.swiftwater.v1.RequestId\"\x86\x01\n\x0cLockResponse\x12\x0c\n\x04held\x18\x01 \x01(\x08\x12\x0b\n\x03key\x18\x02 \x01(\x0c\x12\r\n\x05token\x18\x03 \x01(\x04\x12\x10\n\x08revision\x18\x04 \x01(\x04\x12\x12\n\ncluster_id\x18\x05 \x01(\x06\x12\x14\n\x0c\x62locking_key\x18\x06 \x01(\x0c\x12\x10\n\x08obstacle\x18\x07 \x01(\t2\xfd\x04\n\x05Lease\x12L\n\x05Grant\x12 .swiftwater.v1.LeaseGrantRequest\x1a!.swiftwater.v1.LeaseGrantResponse\x12\\\n\tKeepAlive\x12$.swiftwater.v1.LeaseKeepAliveRequest\x1a%.swiftwater.v1.LeaseKeepAliveResponse(\x01\x30\x01\x12O\n\x06Revoke\x12!.swiftwater.v1.LeaseRevokeRequest\x1a\".swiftwater.v1.LeaseRevokeResponse\x12[\n\nTimeToLive\x12%.swiftwater.v1.LeaseTimeToLiveRequest\x1a&.swiftwater.v1.LeaseTimeToLiveResponse\x12\x45\n\x06\x45xpiry\x12\x1c.swiftwater.v1.ExpiryRequest\x1a\x1d.swiftwater.v1.ExpiryResponse\x12I\n\x04List\x12\x1f.swiftwater.v1.LeaseListRequest\x1a .swiftwater.v1.LeaseListResponse\x12\x41\n\x04Lock\x12\x1a.swiftwater.v1.LockRequest\x1a\x1b.swiftwater.v1.LockResponse0\x01\x12\x45\n\x07\x43ontend\x12\x1d.swiftwater.v1.ContendRequest\x1a\x1b.swiftwater.v1.LockResponseB9\n\rswiftwater.v1B\nLeaseProtoP\x01Z\x1aswiftwater/v1;swiftwaterv1b\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'swiftwater.v1.lease_pb2', globals())
@@ -31,23 +31,29 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _LEASEKEEPALIVERESPONSE._serialized_start=218
   _LEASEKEEPALIVERESPONSE._serialized_end=284
   _LEASEREVOKEREQUEST._serialized_start=286
-  _LEASEREVOKEREQUEST._serialized_end=318
-  _LEASEREVOKERESPONSE._serialized_start=320
-  _LEASEREVOKERESPONSE._serialized_end=373
-  _LEASETIMETOLIVEREQUEST._serialized_start=375
-  _LEASETIMETOLIVEREQUEST._serialized_end=451
-  _LEASETIMETOLIVERESPONSE._serialized_start=453
-  _LEASETIMETOLIVERESPONSE._serialized_end=565
-  _LEASELISTREQUEST._serialized_start=567
-  _LEASELISTREQUEST._serialized_end=621
-  _LEASELISTRESPONSE._serialized_start=623
-  _LEASELISTRESPONSE._serialized_end=712
-  _LEASEINFO._serialized_start=714
-  _LEASEINFO._serialized_end=753
-  _LOCKREQUEST._serialized_start=755
-  _LOCKREQUEST._serialized_end=834
-  _LOCKRESPONSE._serialized_start=837
-  _LOCKRESPONSE._serialized_end=971
-  _LEASE._serialized_start=974
-  _LEASE._serialized_end=1469
+  _LEASEREVOKEREQUEST._serialized_end=363
+  _LEASEREVOKERESPONSE._serialized_start=365
+  _LEASEREVOKERESPONSE._serialized_end=418
+  _LEASETIMETOLIVEREQUEST._serialized_start=420
+  _LEASETIMETOLIVEREQUEST._serialized_end=496
+  _LEASETIMETOLIVERESPONSE._serialized_start=498
+  _LEASETIMETOLIVERESPONSE._serialized_end=610
+  _EXPIRYREQUEST._serialized_start=612
+  _EXPIRYREQUEST._serialized_end=655
+  _EXPIRYRESPONSE._serialized_start=657
+  _EXPIRYRESPONSE._serialized_end=751
+  _LEASELISTREQUEST._serialized_start=753
+  _LEASELISTREQUEST._serialized_end=807
+  _LEASELISTRESPONSE._serialized_start=809
+  _LEASELISTRESPONSE._serialized_end=898
+  _LEASEINFO._serialized_start=900
+  _LEASEINFO._serialized_end=939
+  _LOCKREQUEST._serialized_start=941
+  _LOCKREQUEST._serialized_end=1035
+  _CONTENDREQUEST._serialized_start=1038
+  _CONTENDREQUEST._serialized_end=1182
+  _LOCKRESPONSE._serialized_start=1185
+  _LOCKRESPONSE._serialized_end=1319
+  _LEASE._serialized_start=1322
+  _LEASE._serialized_end=1959
 # @@protoc_insertion_point(module_scope)

@@ -7,6 +7,40 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class ContendRequest(_message.Message):
+    __slots__ = ["lease", "name", "request_id", "ttl_ms", "value"]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    lease: int
+    name: bytes
+    request_id: _kv_pb2.RequestId
+    ttl_ms: int
+    value: _kv_pb2.Value
+    def __init__(self, name: _Optional[bytes] = ..., lease: _Optional[int] = ..., value: _Optional[_Union[_kv_pb2.Value, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., request_id: _Optional[_Union[_kv_pb2.RequestId, _Mapping]] = ...) -> None: ...
+
+class ExpiryRequest(_message.Message):
+    __slots__ = ["key", "renew"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    RENEW_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    renew: bool
+    def __init__(self, key: _Optional[bytes] = ..., renew: bool = ...) -> None: ...
+
+class ExpiryResponse(_message.Message):
+    __slots__ = ["exists", "lease", "left_ms", "ttl_ms"]
+    EXISTS_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    LEFT_MS_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    exists: bool
+    lease: int
+    left_ms: int
+    ttl_ms: int
+    def __init__(self, exists: bool = ..., lease: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., left_ms: _Optional[int] = ...) -> None: ...
+
 class LeaseGrantRequest(_message.Message):
     __slots__ = ["id", "ttl_ms"]
     ID_FIELD_NUMBER: _ClassVar[int]
@@ -62,10 +96,12 @@ class LeaseListResponse(_message.Message):
     def __init__(self, leases: _Optional[_Iterable[_Union[LeaseInfo, _Mapping]]] = ..., more: bool = ...) -> None: ...
 
 class LeaseRevokeRequest(_message.Message):
-    __slots__ = ["id"]
+    __slots__ = ["abandoned", "id"]
+    ABANDONED_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    abandoned: _kv_pb2.RequestId
     id: int
-    def __init__(self, id: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., abandoned: _Optional[_Union[_kv_pb2.RequestId, _Mapping]] = ...) -> None: ...
 
 class LeaseRevokeResponse(_message.Message):
     __slots__ = ["revision"]
@@ -98,14 +134,16 @@ class LeaseTimeToLiveResponse(_message.Message):
     def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., left_ms: _Optional[int] = ..., keys: _Optional[_Iterable[bytes]] = ..., more: bool = ...) -> None: ...
 
 class LockRequest(_message.Message):
-    __slots__ = ["lease", "name", "value"]
+    __slots__ = ["lease", "name", "token", "value"]
     LEASE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     lease: int
     name: bytes
+    token: int
     value: _kv_pb2.Value
-    def __init__(self, name: _Optional[bytes] = ..., lease: _Optional[int] = ..., value: _Optional[_Union[_kv_pb2.Value, _Mapping]] = ...) -> None: ...
+    def __init__(self, name: _Optional[bytes] = ..., lease: _Optional[int] = ..., value: _Optional[_Union[_kv_pb2.Value, _Mapping]] = ..., token: _Optional[int] = ...) -> None: ...
 
 class LockResponse(_message.Message):
     __slots__ = ["blocking_key", "cluster_id", "held", "key", "obstacle", "revision", "token"]

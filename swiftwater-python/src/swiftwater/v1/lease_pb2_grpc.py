@@ -34,6 +34,11 @@ class LeaseStub(object):
                 request_serializer=swiftwater_dot_v1_dot_lease__pb2.LeaseTimeToLiveRequest.SerializeToString,
                 response_deserializer=swiftwater_dot_v1_dot_lease__pb2.LeaseTimeToLiveResponse.FromString,
                 )
+        self.Expiry = channel.unary_unary(
+                '/swiftwater.v1.Lease/Expiry',
+                request_serializer=swiftwater_dot_v1_dot_lease__pb2.ExpiryRequest.SerializeToString,
+                response_deserializer=swiftwater_dot_v1_dot_lease__pb2.ExpiryResponse.FromString,
+                )
         self.List = channel.unary_unary(
                 '/swiftwater.v1.Lease/List',
                 request_serializer=swiftwater_dot_v1_dot_lease__pb2.LeaseListRequest.SerializeToString,
@@ -42,6 +47,11 @@ class LeaseStub(object):
         self.Lock = channel.unary_stream(
                 '/swiftwater.v1.Lease/Lock',
                 request_serializer=swiftwater_dot_v1_dot_lease__pb2.LockRequest.SerializeToString,
+                response_deserializer=swiftwater_dot_v1_dot_lease__pb2.LockResponse.FromString,
+                )
+        self.Contend = channel.unary_unary(
+                '/swiftwater.v1.Lease/Contend',
+                request_serializer=swiftwater_dot_v1_dot_lease__pb2.ContendRequest.SerializeToString,
                 response_deserializer=swiftwater_dot_v1_dot_lease__pb2.LockResponse.FromString,
                 )
 
@@ -79,6 +89,15 @@ class LeaseServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Expiry(self, request, context):
+        """Tells when a key expires, and can restart its time to live. It needs the right to read the key, and a renewal also the right to
+        write it. Only a lease of the key's own is renewed: one from Grant, or with other keys, is FAILED_PRECONDITION with the reason
+        `sharedLease`. A missing or permanent key is not an error.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def List(self, request, context):
         """The leases that there are, in order of their ids.
         """
@@ -93,6 +112,16 @@ class LeaseServicer(object):
 
         A call that ends early leaves its key, so a repeat with the same lease keeps the place in the queue, on any member. To give up,
         revoke the lease. NOT_FOUND if the lease has ended, or the key was deleted during the wait.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Contend(self, request, context):
+        """Grants a lease and joins a lock's queue, in one entry of the log. It does not wait: unless the response has `held`, call Lock with
+        its `token`. The lease ends with the key, so deleting the key releases both. Count the time to live from the first attempt, because a
+        repeat gets that attempt's response. ALREADY_EXISTS if the lease or the key exists. Until the upgrade to 0.7.0 is finalized, it
+        fails with FAILED_PRECONDITION and the reason `notFinalized`: call Grant and Lock instead.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -121,6 +150,11 @@ def add_LeaseServicer_to_server(servicer, server):
                     request_deserializer=swiftwater_dot_v1_dot_lease__pb2.LeaseTimeToLiveRequest.FromString,
                     response_serializer=swiftwater_dot_v1_dot_lease__pb2.LeaseTimeToLiveResponse.SerializeToString,
             ),
+            'Expiry': grpc.unary_unary_rpc_method_handler(
+                    servicer.Expiry,
+                    request_deserializer=swiftwater_dot_v1_dot_lease__pb2.ExpiryRequest.FromString,
+                    response_serializer=swiftwater_dot_v1_dot_lease__pb2.ExpiryResponse.SerializeToString,
+            ),
             'List': grpc.unary_unary_rpc_method_handler(
                     servicer.List,
                     request_deserializer=swiftwater_dot_v1_dot_lease__pb2.LeaseListRequest.FromString,
@@ -129,6 +163,11 @@ def add_LeaseServicer_to_server(servicer, server):
             'Lock': grpc.unary_stream_rpc_method_handler(
                     servicer.Lock,
                     request_deserializer=swiftwater_dot_v1_dot_lease__pb2.LockRequest.FromString,
+                    response_serializer=swiftwater_dot_v1_dot_lease__pb2.LockResponse.SerializeToString,
+            ),
+            'Contend': grpc.unary_unary_rpc_method_handler(
+                    servicer.Contend,
+                    request_deserializer=swiftwater_dot_v1_dot_lease__pb2.ContendRequest.FromString,
                     response_serializer=swiftwater_dot_v1_dot_lease__pb2.LockResponse.SerializeToString,
             ),
     }
@@ -210,6 +249,23 @@ class Lease(object):
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 
     @staticmethod
+    def Expiry(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/swiftwater.v1.Lease/Expiry',
+            swiftwater_dot_v1_dot_lease__pb2.ExpiryRequest.SerializeToString,
+            swiftwater_dot_v1_dot_lease__pb2.ExpiryResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
     def List(request,
             target,
             options=(),
@@ -239,6 +295,23 @@ class Lease(object):
             metadata=None):
         return grpc.experimental.unary_stream(request, target, '/swiftwater.v1.Lease/Lock',
             swiftwater_dot_v1_dot_lease__pb2.LockRequest.SerializeToString,
+            swiftwater_dot_v1_dot_lease__pb2.LockResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Contend(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/swiftwater.v1.Lease/Contend',
+            swiftwater_dot_v1_dot_lease__pb2.ContendRequest.SerializeToString,
             swiftwater_dot_v1_dot_lease__pb2.LockResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

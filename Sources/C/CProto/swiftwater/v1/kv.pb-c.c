@@ -2208,7 +2208,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__ping_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__ping_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__get_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor swiftwater__v1__get_request__field_descriptors[4] =
 {
   {
     "key",
@@ -2217,6 +2217,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__get_request__field_descrip
     PROTOBUF_C_TYPE_BYTES,
     0,   /* quantifier_offset */
     offsetof(Swiftwater__V1__GetRequest, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "without_value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__GetRequest, without_value),
     NULL,
     NULL,
     0,             /* flags */
@@ -2248,15 +2260,16 @@ static const ProtobufCFieldDescriptor swiftwater__v1__get_request__field_descrip
   },
 };
 static const unsigned swiftwater__v1__get_request__field_indices_by_name[] = {
-  1,   /* field[1] = at_revision */
-  2,   /* field[2] = consistency */
+  2,   /* field[2] = at_revision */
+  3,   /* field[3] = consistency */
   0,   /* field[0] = key */
+  1,   /* field[1] = without_value */
 };
 static const ProtobufCIntRange swiftwater__v1__get_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 6, 1 },
-  { 0, 3 }
+  { 6, 2 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__get_request__descriptor =
 {
@@ -2266,7 +2279,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__get_request__descriptor =
   "Swiftwater__V1__GetRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__GetRequest),
-  3,
+  4,
   swiftwater__v1__get_request__field_descriptors,
   swiftwater__v1__get_request__field_indices_by_name,
   2,  swiftwater__v1__get_request__number_ranges,
@@ -2377,7 +2390,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__get_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__get_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__set_request__field_descriptors[8] =
+static const ProtobufCFieldDescriptor swiftwater__v1__set_request__field_descriptors[9] =
 {
   {
     "key",
@@ -2475,12 +2488,25 @@ static const ProtobufCFieldDescriptor swiftwater__v1__set_request__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "may_create",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__SetRequest, may_create),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__set_request__field_indices_by_name[] = {
   5,   /* field[5] = keep_lease */
   4,   /* field[4] = keep_value */
   0,   /* field[0] = key */
   2,   /* field[2] = lease */
+  8,   /* field[8] = may_create */
   7,   /* field[7] = request_id */
   3,   /* field[3] = ttl_ms */
   1,   /* field[1] = value */
@@ -2489,7 +2515,7 @@ static const unsigned swiftwater__v1__set_request__field_indices_by_name[] = {
 static const ProtobufCIntRange swiftwater__v1__set_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__set_request__descriptor =
 {
@@ -2499,7 +2525,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__set_request__descriptor =
   "Swiftwater__V1__SetRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__SetRequest),
-  8,
+  9,
   swiftwater__v1__set_request__field_descriptors,
   swiftwater__v1__set_request__field_indices_by_name,
   1,  swiftwater__v1__set_request__number_ranges,
@@ -4436,7 +4462,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__gather_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__gather_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__gathered_call__field_descriptors[5] =
+static const ProtobufCFieldDescriptor swiftwater__v1__gathered_call__field_descriptors[7] =
 {
   {
     "get",
@@ -4487,6 +4513,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__gathered_call__field_descr
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "transact",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredCall, request_case),
+    offsetof(Swiftwater__V1__GatheredCall, transact),
+    &swiftwater__v1__transact_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "increment",
     11,
     PROTOBUF_C_LABEL_NONE,
@@ -4498,20 +4536,36 @@ static const ProtobufCFieldDescriptor swiftwater__v1__gathered_call__field_descr
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "traceparent",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__GatheredCall, traceparent),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__gathered_call__field_indices_by_name[] = {
   3,   /* field[3] = append */
   0,   /* field[0] = get */
-  4,   /* field[4] = increment */
+  5,   /* field[5] = increment */
   1,   /* field[1] = set */
   2,   /* field[2] = strlen */
+  6,   /* field[6] = traceparent */
+  4,   /* field[4] = transact */
 };
-static const ProtobufCIntRange swiftwater__v1__gathered_call__number_ranges[3 + 1] =
+static const ProtobufCIntRange swiftwater__v1__gathered_call__number_ranges[5 + 1] =
 {
   { 2, 0 },
   { 6, 3 },
-  { 11, 4 },
-  { 0, 5 }
+  { 8, 4 },
+  { 11, 5 },
+  { 14, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__gathered_call__descriptor =
 {
@@ -4521,10 +4575,10 @@ const ProtobufCMessageDescriptor swiftwater__v1__gathered_call__descriptor =
   "Swiftwater__V1__GatheredCall",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__GatheredCall),
-  5,
+  7,
   swiftwater__v1__gathered_call__field_descriptors,
   swiftwater__v1__gathered_call__field_indices_by_name,
-  3,  swiftwater__v1__gathered_call__number_ranges,
+  5,  swiftwater__v1__gathered_call__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__gathered_call__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -4566,7 +4620,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__gather_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__gather_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__gathered_result__field_descriptors[6] =
+static const ProtobufCFieldDescriptor swiftwater__v1__gathered_result__field_descriptors[7] =
 {
   {
     "error",
@@ -4629,6 +4683,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__gathered_result__field_des
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "transact",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredResult, response_case),
+    offsetof(Swiftwater__V1__GatheredResult, transact),
+    &swiftwater__v1__transact_response__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "increment",
     11,
     PROTOBUF_C_LABEL_NONE,
@@ -4645,16 +4711,18 @@ static const unsigned swiftwater__v1__gathered_result__field_indices_by_name[] =
   4,   /* field[4] = append */
   0,   /* field[0] = error */
   1,   /* field[1] = get */
-  5,   /* field[5] = increment */
+  6,   /* field[6] = increment */
   2,   /* field[2] = set */
   3,   /* field[3] = strlen */
+  5,   /* field[5] = transact */
 };
-static const ProtobufCIntRange swiftwater__v1__gathered_result__number_ranges[3 + 1] =
+static const ProtobufCIntRange swiftwater__v1__gathered_result__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 6, 4 },
-  { 11, 5 },
-  { 0, 6 }
+  { 8, 5 },
+  { 11, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__gathered_result__descriptor =
 {
@@ -4664,10 +4732,10 @@ const ProtobufCMessageDescriptor swiftwater__v1__gathered_result__descriptor =
   "Swiftwater__V1__GatheredResult",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__GatheredResult),
-  6,
+  7,
   swiftwater__v1__gathered_result__field_descriptors,
   swiftwater__v1__gathered_result__field_indices_by_name,
-  3,  swiftwater__v1__gathered_result__number_ranges,
+  4,  swiftwater__v1__gathered_result__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__gathered_result__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -367,6 +367,96 @@ void   swiftwater__v1__lease_time_to_live_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__lease_time_to_live_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__expiry_request__init
+                     (Swiftwater__V1__ExpiryRequest         *message)
+{
+  static const Swiftwater__V1__ExpiryRequest init_value = SWIFTWATER__V1__EXPIRY_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__expiry_request__get_packed_size
+                     (const Swiftwater__V1__ExpiryRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__expiry_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__expiry_request__pack
+                     (const Swiftwater__V1__ExpiryRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__expiry_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__expiry_request__pack_to_buffer
+                     (const Swiftwater__V1__ExpiryRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__expiry_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ExpiryRequest *
+       swiftwater__v1__expiry_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ExpiryRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__expiry_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__expiry_request__free_unpacked
+                     (Swiftwater__V1__ExpiryRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__expiry_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__expiry_response__init
+                     (Swiftwater__V1__ExpiryResponse         *message)
+{
+  static const Swiftwater__V1__ExpiryResponse init_value = SWIFTWATER__V1__EXPIRY_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__expiry_response__get_packed_size
+                     (const Swiftwater__V1__ExpiryResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__expiry_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__expiry_response__pack
+                     (const Swiftwater__V1__ExpiryResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__expiry_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__expiry_response__pack_to_buffer
+                     (const Swiftwater__V1__ExpiryResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__expiry_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ExpiryResponse *
+       swiftwater__v1__expiry_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ExpiryResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__expiry_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__expiry_response__free_unpacked
+                     (Swiftwater__V1__ExpiryResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__expiry_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__lease_list_request__init
                      (Swiftwater__V1__LeaseListRequest         *message)
 {
@@ -545,6 +635,51 @@ void   swiftwater__v1__lock_request__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &swiftwater__v1__lock_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__contend_request__init
+                     (Swiftwater__V1__ContendRequest         *message)
+{
+  static const Swiftwater__V1__ContendRequest init_value = SWIFTWATER__V1__CONTEND_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__contend_request__get_packed_size
+                     (const Swiftwater__V1__ContendRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__contend_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__contend_request__pack
+                     (const Swiftwater__V1__ContendRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__contend_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__contend_request__pack_to_buffer
+                     (const Swiftwater__V1__ContendRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__contend_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ContendRequest *
+       swiftwater__v1__contend_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ContendRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__contend_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__contend_request__free_unpacked
+                     (Swiftwater__V1__ContendRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__contend_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   swiftwater__v1__lock_response__init
@@ -783,7 +918,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__lease_keep_alive_response__desc
   (ProtobufCMessageInit) swiftwater__v1__lease_keep_alive_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__lease_revoke_request__field_descriptors[1] =
+static const ProtobufCFieldDescriptor swiftwater__v1__lease_revoke_request__field_descriptors[2] =
 {
   {
     "id",
@@ -797,14 +932,27 @@ static const ProtobufCFieldDescriptor swiftwater__v1__lease_revoke_request__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "abandoned",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LeaseRevokeRequest, abandoned),
+    &swiftwater__v1__request_id__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__lease_revoke_request__field_indices_by_name[] = {
+  1,   /* field[1] = abandoned */
   0,   /* field[0] = id */
 };
 static const ProtobufCIntRange swiftwater__v1__lease_revoke_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__lease_revoke_request__descriptor =
 {
@@ -814,7 +962,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__lease_revoke_request__descripto
   "Swiftwater__V1__LeaseRevokeRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__LeaseRevokeRequest),
-  1,
+  2,
   swiftwater__v1__lease_revoke_request__field_descriptors,
   swiftwater__v1__lease_revoke_request__field_indices_by_name,
   1,  swiftwater__v1__lease_revoke_request__number_ranges,
@@ -1013,6 +1161,134 @@ const ProtobufCMessageDescriptor swiftwater__v1__lease_time_to_live_response__de
   (ProtobufCMessageInit) swiftwater__v1__lease_time_to_live_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor swiftwater__v1__expiry_request__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ExpiryRequest, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "renew",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ExpiryRequest, renew),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__expiry_request__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = renew */
+};
+static const ProtobufCIntRange swiftwater__v1__expiry_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__expiry_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ExpiryRequest",
+  "ExpiryRequest",
+  "Swiftwater__V1__ExpiryRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ExpiryRequest),
+  2,
+  swiftwater__v1__expiry_request__field_descriptors,
+  swiftwater__v1__expiry_request__field_indices_by_name,
+  1,  swiftwater__v1__expiry_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__expiry_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__expiry_response__field_descriptors[4] =
+{
+  {
+    "exists",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ExpiryResponse, exists),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lease",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ExpiryResponse, lease),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ttl_ms",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ExpiryResponse, ttl_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "left_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ExpiryResponse, left_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__expiry_response__field_indices_by_name[] = {
+  0,   /* field[0] = exists */
+  1,   /* field[1] = lease */
+  3,   /* field[3] = left_ms */
+  2,   /* field[2] = ttl_ms */
+};
+static const ProtobufCIntRange swiftwater__v1__expiry_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__expiry_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ExpiryResponse",
+  "ExpiryResponse",
+  "Swiftwater__V1__ExpiryResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ExpiryResponse),
+  4,
+  swiftwater__v1__expiry_response__field_descriptors,
+  swiftwater__v1__expiry_response__field_indices_by_name,
+  1,  swiftwater__v1__expiry_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__expiry_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor swiftwater__v1__lease_list_request__field_descriptors[2] =
 {
   {
@@ -1166,7 +1442,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__lease_info__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__lease_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__lock_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor swiftwater__v1__lock_request__field_descriptors[4] =
 {
   {
     "name",
@@ -1204,16 +1480,29 @@ static const ProtobufCFieldDescriptor swiftwater__v1__lock_request__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "token",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LockRequest, token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__lock_request__field_indices_by_name[] = {
   1,   /* field[1] = lease */
   0,   /* field[0] = name */
+  3,   /* field[3] = token */
   2,   /* field[2] = value */
 };
 static const ProtobufCIntRange swiftwater__v1__lock_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__lock_request__descriptor =
 {
@@ -1223,11 +1512,102 @@ const ProtobufCMessageDescriptor swiftwater__v1__lock_request__descriptor =
   "Swiftwater__V1__LockRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__LockRequest),
-  3,
+  4,
   swiftwater__v1__lock_request__field_descriptors,
   swiftwater__v1__lock_request__field_indices_by_name,
   1,  swiftwater__v1__lock_request__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__lock_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__contend_request__field_descriptors[5] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ContendRequest, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lease",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ContendRequest, lease),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ContendRequest, value),
+    &swiftwater__v1__value__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ttl_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ContendRequest, ttl_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ContendRequest, request_id),
+    &swiftwater__v1__request_id__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__contend_request__field_indices_by_name[] = {
+  1,   /* field[1] = lease */
+  0,   /* field[0] = name */
+  4,   /* field[4] = request_id */
+  3,   /* field[3] = ttl_ms */
+  2,   /* field[2] = value */
+};
+static const ProtobufCIntRange swiftwater__v1__contend_request__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 8, 4 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__contend_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ContendRequest",
+  "ContendRequest",
+  "Swiftwater__V1__ContendRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ContendRequest),
+  5,
+  swiftwater__v1__contend_request__field_descriptors,
+  swiftwater__v1__contend_request__field_indices_by_name,
+  2,  swiftwater__v1__contend_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__contend_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__lock_response__field_descriptors[7] =

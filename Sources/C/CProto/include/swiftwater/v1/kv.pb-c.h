@@ -248,6 +248,10 @@ struct  Swiftwater__V1__GetRequest
   ProtobufCMessage base;
   ProtobufCBinaryData key;
   /*
+   * Leaves out the value. The key exists unless the response's `revision` is 0. Not in a transaction.
+   */
+  protobuf_c_boolean without_value;
+  /*
    * The key as it was at this revision of the store; 0: as it is. How long that can be asked, Cluster.SetHistory says; OUT_OF_RANGE
    * when it is over. A later revision than the store's is OUT_OF_RANGE too.
    */
@@ -256,7 +260,7 @@ struct  Swiftwater__V1__GetRequest
 };
 #define SWIFTWATER__V1__GET_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__get_request__descriptor) \
-    , {0,NULL}, 0, SWIFTWATER__V1__CONSISTENCY__LINEARIZABLE }
+    , {0,NULL}, 0, 0, SWIFTWATER__V1__CONSISTENCY__LINEARIZABLE }
 
 
 struct  Swiftwater__V1__GetResponse
@@ -318,10 +322,15 @@ struct  Swiftwater__V1__SetRequest
    */
   protobuf_c_boolean with_previous;
   Swiftwater__V1__RequestId *request_id;
+  /*
+   * With `keep_lease`: a missing key is created, and `lease` or `ttl_ms` applies only then. Not together with `keep_value` or
+   * `with_previous`. Until the upgrade to 0.7.0 is finalized, it fails with FAILED_PRECONDITION and the reason `notFinalized`.
+   */
+  protobuf_c_boolean may_create;
 };
 #define SWIFTWATER__V1__SET_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__set_request__descriptor) \
-    , {0,NULL}, NULL, 0, 0, 0, 0, 0, NULL }
+    , {0,NULL}, NULL, 0, 0, 0, 0, 0, NULL, 0 }
 
 
 struct  Swiftwater__V1__SetResponse
@@ -928,6 +937,7 @@ typedef enum {
   SWIFTWATER__V1__GATHERED_CALL__REQUEST_SET = 3,
   SWIFTWATER__V1__GATHERED_CALL__REQUEST_STRLEN = 4,
   SWIFTWATER__V1__GATHERED_CALL__REQUEST_APPEND = 6,
+  SWIFTWATER__V1__GATHERED_CALL__REQUEST_TRANSACT = 8,
   SWIFTWATER__V1__GATHERED_CALL__REQUEST_INCREMENT = 11
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__GATHERED_CALL__REQUEST__CASE)
 } Swiftwater__V1__GatheredCall__RequestCase;
@@ -935,6 +945,10 @@ typedef enum {
 struct  Swiftwater__V1__GatheredCall
 {
   ProtobufCMessage base;
+  /*
+   * Replaces the request's `traceparent` header for this call.
+   */
+  ProtobufCBinaryData traceparent;
   Swiftwater__V1__GatheredCall__RequestCase request_case;
   union {
     Swiftwater__V1__GetRequest *get;
@@ -944,12 +958,16 @@ struct  Swiftwater__V1__GatheredCall
     Swiftwater__V1__SetRequest *set;
     Swiftwater__V1__StrlenRequest *strlen;
     Swiftwater__V1__AppendRequest *append;
+    /*
+     * Only if its one operation is a set without `with_previous`, and it has no `otherwise`.
+     */
+    Swiftwater__V1__TransactRequest *transact;
     Swiftwater__V1__IncrementRequest *increment;
   };
 };
 #define SWIFTWATER__V1__GATHERED_CALL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__gathered_call__descriptor) \
-    , SWIFTWATER__V1__GATHERED_CALL__REQUEST__NOT_SET, {0} }
+    , {0,NULL}, SWIFTWATER__V1__GATHERED_CALL__REQUEST__NOT_SET, {0} }
 
 
 struct  Swiftwater__V1__GatherResponse
@@ -973,6 +991,7 @@ typedef enum {
   SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_SET = 3,
   SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_STRLEN = 4,
   SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_APPEND = 6,
+  SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_TRANSACT = 8,
   SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_INCREMENT = 11
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__GATHERED_RESULT__RESPONSE__CASE)
 } Swiftwater__V1__GatheredResult__ResponseCase;
@@ -987,6 +1006,7 @@ struct  Swiftwater__V1__GatheredResult
     Swiftwater__V1__SetResponse *set;
     Swiftwater__V1__StrlenResponse *strlen;
     Swiftwater__V1__AppendResponse *append;
+    Swiftwater__V1__TransactResponse *transact;
     Swiftwater__V1__IncrementResponse *increment;
   };
 };

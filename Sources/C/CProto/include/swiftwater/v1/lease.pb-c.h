@@ -24,10 +24,13 @@ typedef struct Swiftwater__V1__LeaseRevokeRequest Swiftwater__V1__LeaseRevokeReq
 typedef struct Swiftwater__V1__LeaseRevokeResponse Swiftwater__V1__LeaseRevokeResponse;
 typedef struct Swiftwater__V1__LeaseTimeToLiveRequest Swiftwater__V1__LeaseTimeToLiveRequest;
 typedef struct Swiftwater__V1__LeaseTimeToLiveResponse Swiftwater__V1__LeaseTimeToLiveResponse;
+typedef struct Swiftwater__V1__ExpiryRequest Swiftwater__V1__ExpiryRequest;
+typedef struct Swiftwater__V1__ExpiryResponse Swiftwater__V1__ExpiryResponse;
 typedef struct Swiftwater__V1__LeaseListRequest Swiftwater__V1__LeaseListRequest;
 typedef struct Swiftwater__V1__LeaseListResponse Swiftwater__V1__LeaseListResponse;
 typedef struct Swiftwater__V1__LeaseInfo Swiftwater__V1__LeaseInfo;
 typedef struct Swiftwater__V1__LockRequest Swiftwater__V1__LockRequest;
+typedef struct Swiftwater__V1__ContendRequest Swiftwater__V1__ContendRequest;
 typedef struct Swiftwater__V1__LockResponse Swiftwater__V1__LockResponse;
 
 
@@ -92,10 +95,14 @@ struct  Swiftwater__V1__LeaseRevokeRequest
 {
   ProtobufCMessage base;
   uint64_t id;
+  /*
+   * The `request_id` of a Contend for this lease that got no response. A late attempt of that call then has no effect.
+   */
+  Swiftwater__V1__RequestId *abandoned;
 };
 #define SWIFTWATER__V1__LEASE_REVOKE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__lease_revoke_request__descriptor) \
-    , 0 }
+    , 0, NULL }
 
 
 struct  Swiftwater__V1__LeaseRevokeResponse
@@ -151,6 +158,39 @@ struct  Swiftwater__V1__LeaseTimeToLiveResponse
 #define SWIFTWATER__V1__LEASE_TIME_TO_LIVE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__lease_time_to_live_response__descriptor) \
     , 0, 0, 0, 0,NULL, 0 }
+
+
+struct  Swiftwater__V1__ExpiryRequest
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData key;
+  /*
+   * Restarts the key's time to live.
+   */
+  protobuf_c_boolean renew;
+};
+#define SWIFTWATER__V1__EXPIRY_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__expiry_request__descriptor) \
+    , {0,NULL}, 0 }
+
+
+struct  Swiftwater__V1__ExpiryResponse
+{
+  ProtobufCMessage base;
+  /*
+   * False also for a key that has expired, and is about to be deleted.
+   */
+  protobuf_c_boolean exists;
+  /*
+   * All 0 for a missing or permanent key.
+   */
+  uint64_t lease;
+  uint64_t ttl_ms;
+  uint64_t left_ms;
+};
+#define SWIFTWATER__V1__EXPIRY_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__expiry_response__descriptor) \
+    , 0, 0, 0, 0 }
 
 
 struct  Swiftwater__V1__LeaseListRequest
@@ -211,10 +251,40 @@ struct  Swiftwater__V1__LockRequest
    * The value of a new key, which an election's observers read. Absent: empty data.
    */
   Swiftwater__V1__Value *value;
+  /*
+   * Not 0: the key is in the queue already, with this token. The call then writes nothing.
+   */
+  uint64_t token;
 };
 #define SWIFTWATER__V1__LOCK_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__lock_request__descriptor) \
-    , {0,NULL}, 0, NULL }
+    , {0,NULL}, 0, NULL, 0 }
+
+
+struct  Swiftwater__V1__ContendRequest
+{
+  ProtobufCMessage base;
+  /*
+   * As in LockRequest.
+   */
+  ProtobufCBinaryData name;
+  /*
+   * Required. The ID of the new lease: a random number below 2^53.
+   */
+  uint64_t lease;
+  Swiftwater__V1__Value *value;
+  /*
+   * 1 second to 365 days, in milliseconds.
+   */
+  uint64_t ttl_ms;
+  /*
+   * Required. Without it, a late attempt could join the queue again after the release.
+   */
+  Swiftwater__V1__RequestId *request_id;
+};
+#define SWIFTWATER__V1__CONTEND_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__contend_request__descriptor) \
+    , {0,NULL}, 0, NULL, 0, NULL }
 
 
 struct  Swiftwater__V1__LockResponse
@@ -401,6 +471,44 @@ Swiftwater__V1__LeaseTimeToLiveResponse *
 void   swiftwater__v1__lease_time_to_live_response__free_unpacked
                      (Swiftwater__V1__LeaseTimeToLiveResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ExpiryRequest methods */
+void   swiftwater__v1__expiry_request__init
+                     (Swiftwater__V1__ExpiryRequest         *message);
+size_t swiftwater__v1__expiry_request__get_packed_size
+                     (const Swiftwater__V1__ExpiryRequest   *message);
+size_t swiftwater__v1__expiry_request__pack
+                     (const Swiftwater__V1__ExpiryRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__expiry_request__pack_to_buffer
+                     (const Swiftwater__V1__ExpiryRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ExpiryRequest *
+       swiftwater__v1__expiry_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__expiry_request__free_unpacked
+                     (Swiftwater__V1__ExpiryRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ExpiryResponse methods */
+void   swiftwater__v1__expiry_response__init
+                     (Swiftwater__V1__ExpiryResponse         *message);
+size_t swiftwater__v1__expiry_response__get_packed_size
+                     (const Swiftwater__V1__ExpiryResponse   *message);
+size_t swiftwater__v1__expiry_response__pack
+                     (const Swiftwater__V1__ExpiryResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__expiry_response__pack_to_buffer
+                     (const Swiftwater__V1__ExpiryResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ExpiryResponse *
+       swiftwater__v1__expiry_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__expiry_response__free_unpacked
+                     (Swiftwater__V1__ExpiryResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__LeaseListRequest methods */
 void   swiftwater__v1__lease_list_request__init
                      (Swiftwater__V1__LeaseListRequest         *message);
@@ -477,6 +585,25 @@ Swiftwater__V1__LockRequest *
 void   swiftwater__v1__lock_request__free_unpacked
                      (Swiftwater__V1__LockRequest *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ContendRequest methods */
+void   swiftwater__v1__contend_request__init
+                     (Swiftwater__V1__ContendRequest         *message);
+size_t swiftwater__v1__contend_request__get_packed_size
+                     (const Swiftwater__V1__ContendRequest   *message);
+size_t swiftwater__v1__contend_request__pack
+                     (const Swiftwater__V1__ContendRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__contend_request__pack_to_buffer
+                     (const Swiftwater__V1__ContendRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ContendRequest *
+       swiftwater__v1__contend_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__contend_request__free_unpacked
+                     (Swiftwater__V1__ContendRequest *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__LockResponse methods */
 void   swiftwater__v1__lock_response__init
                      (Swiftwater__V1__LockResponse         *message);
@@ -522,6 +649,12 @@ typedef void (*Swiftwater__V1__LeaseTimeToLiveRequest_Closure)
 typedef void (*Swiftwater__V1__LeaseTimeToLiveResponse_Closure)
                  (const Swiftwater__V1__LeaseTimeToLiveResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__ExpiryRequest_Closure)
+                 (const Swiftwater__V1__ExpiryRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__ExpiryResponse_Closure)
+                 (const Swiftwater__V1__ExpiryResponse *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__LeaseListRequest_Closure)
                  (const Swiftwater__V1__LeaseListRequest *message,
                   void *closure_data);
@@ -533,6 +666,9 @@ typedef void (*Swiftwater__V1__LeaseInfo_Closure)
                   void *closure_data);
 typedef void (*Swiftwater__V1__LockRequest_Closure)
                  (const Swiftwater__V1__LockRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__ContendRequest_Closure)
+                 (const Swiftwater__V1__ContendRequest *message,
                   void *closure_data);
 typedef void (*Swiftwater__V1__LockResponse_Closure)
                  (const Swiftwater__V1__LockResponse *message,
@@ -551,10 +687,13 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__lease_revoke_request__de
 extern const ProtobufCMessageDescriptor swiftwater__v1__lease_revoke_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lease_time_to_live_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lease_time_to_live_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__expiry_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__expiry_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lease_list_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lease_list_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lease_info__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lock_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__contend_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lock_response__descriptor;
 
 PROTOBUF_C__END_DECLS
