@@ -1,45 +1,80 @@
 """Runs a scenario against several clients at once, each behind a driver program.
 
-A driver calls its library as an application would, and contains no retries. Its one argument is JSON: `endpoints` (a list), `timeout`
-(seconds), and perhaps `ca`, `cert`, `key`, `token`, `user` and `password`. It logs the library's warnings to standard error, and exits
-when its input ends, or with the library's message if that refuses the settings.
+A driver calls its library as an application would, and contains no retries. It logs the library's warnings to standard error. It exits with
+the library's message if that refuses the settings, and otherwise when its input ends. After `close`, it does not force that exit.
+Its one argument is JSON:
+
+    endpoints      a list. Without it, the library reads its settings from the environment
+    timeout        seconds
+    ca, cert, key, token, user, password
+    fake_timers    once the library is loaded, the driver stops the language's timers and dates, as an application's test does
+                   (`mock.timers`; a patched `time.time`, `time.monotonic` and `time.sleep`). An asyncio loop keeps its clock
+    instrumented   the driver first sets up tracing as an application does, with any instrumentation of the library's transport
 
 Each line of input is a command, `{"id": 7, "op": "get", "key": "k"}`, and commands run concurrently. Each line of output has the `id` of
-its command. A command may print lines with an `event`, and ends with one that has a `result`, or an `error` and its `message`.
+its command. A command may print lines with an `event`, and ends with one that has a `result`, or an `error`, its `message` and any `reason`.
 
-    op             fields                    events                             result
-    get            key                                                          the value as text, or null
-    set            key, value                                                   null
+    op             fields                        events                         result
+    get            key, local?                                                  the value as text, or null
+    get_many       keys                                                         a list of such values
+    range          prefix, start_after?, limit?                                 a list of [key, value]
+    set            key, value, ttl?, keep_ttl?                                  null
     append         key, value                                                   null
+    copy           source, target                                               null, after a `set` of exactly what `get` returned
     exists         key                                                          a boolean
     set_if_absent  key, value                                                   a boolean
-    increment      key, by?, ttl?                                               the sum
+    increment      key, by?, ttl?, min?, max?                                   the sum
+    ttl            key                                                          the seconds left, "permanent", or null
+    renew          key                                                          whether the key exists
     delete_prefix  prefix                                                       null
     delete_all                                                                  null
-    watch          prefix, from              change: key, value, revision
-    view           prefix                    view: entries (an object)
-    observe        name                      leader: value (null for nobody)
-    register       key, value, ttl           registered
-    lock           name, ttl, wait?, value?  held: token, key; lost             null, after `release`
+    burst          calls, times?                                                the last line of each call, in order, without an `id`
+    watch          prefix, from                  change: key, value, revision
+    view           prefix                        view: entries (an object)
+    observe        name                          leader: value (null for nobody)
+    register       key, value, ttl               registered
+    lock           name, ttl, wait?, value?      held: token, key; lost         null, after `release`
     read_view      target (a view's id)                                         its entries
     sync_view      target                                                       its entries, after `sync`
     misplace       key                                                          an error: a `set` with an unknown option
+    atomically     steps                                                        the list of the steps' results
     transfer       source, target, amount                                       null, once `atomically` has moved the amount
     claim          prefix, key, most                                            whether it set the key, below `most` keys
     leave          prefix, key, least                                           whether it deleted the key, above `least` keys
+    describe                                                                    the client and its options in each printable form, as text
     release        target (a command's id)                                      null
     cancel         target                                                       null
     close                                                                       null
 
+Any command that calls the library, also in a burst, may have these fields:
+
+    scope          a list of prefixes: the call goes through a scope for each, one inside the other
+    values         "text" or "json", for the innermost scope. With "json", a `value` or result is any JSON but null
+    timeout        the deadline of this call, in seconds
+    cancel_after   seconds, perhaps 0.0001, after which the driver cancels the call. A blocking client passes them as `timeout` or `wait`
+    trace          a W3C traceparent, which is the caller's current span during the call. Only with `instrumented`
+
+`burst` starts its `calls`, which are commands without an `id`, `times` times over, all in one turn. A blocking client uses 64 threads.
+The `steps` of `atomically` are `get`, `get_many`, `set`, `increment` and `delete` (key; null), with the fields above, in turn. A step with
+`detached` starts in a task or thread that nobody awaits; the function goes on 0.2 seconds later, and the step's result is null.
+
 `lock` stays inside the lock's block until `release`, or until the library reports the loss; it then prints `lost` before it leaves. Locks
-with the same `object` field reuse one lock object, if the library has such objects. With `nested`, the holder enters that object again.
-With `break`, it deletes its own key and leaves at once. With `freeze`, it sends itself SIGSTOP, and then prints `resumed` with the
-library's flag `lost` without yielding. With `slow`, a view's callback waits for a minute from its second call on. `release_on_next_loop`
-takes the lock `name` on one event loop, and releases it on the next.
-With `syncs`, a view's callback calls `sync` before it prints the entries. With `in_transaction`, `increment` is a transaction's only
-operation.
-`cancel` is the language's own way to give up: Ctrl-C, a cancelled task, or an abort signal. A command that `cancel` or `close` ends may
-give a result or any error.
+with the same `object` field reuse one lock object, if the library has such objects. After `held`, these fields apply:
+
+    nested         the holder enters that object again
+    again          the holder takes a new lock of the same name, with the same client, in the same thread or task
+    break          it deletes its own key, and leaves at once
+    freeze         it sends itself SIGSTOP, and then prints `resumed` with the library's flag `lost`, without yielding
+    compute        it computes for so many seconds without yielding, and then leaves
+    stubborn       after `cancel`, the block prints `cancelled`, and stays until `release`
+
+With `listed` instead of `from`, a watch first lists its prefix and prints `listed`. After `release`, it continues that listing as the
+manual says. With `slow`, a view's callback waits for a minute from its second call on. With `syncs`, it calls `sync` before it prints the
+entries. With `in_transaction`, `increment` or `set` is a transaction's only operation.
+`release_on_next_loop` takes the lock `name` on one event loop, and releases it on the next. `close_on_next_loop` registers `key` and starts
+20 watches on one loop, closes the client on the next, and then runs a third.
+`cancel` is the language's own way to give up: Ctrl-C, a cancelled task, or an abort signal. A command that is cancelled, or that `close`
+ends, may give a result or any error.
 
 The errors are Unavailable, OutcomeUnknown, Refused, Compacted, LockLost, LockTimeout, Cancelled, and Error for any other.
 """
