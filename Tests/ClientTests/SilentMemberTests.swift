@@ -83,6 +83,17 @@ struct SilentMemberTests {
         await client.close()
     }
 
+    @Test("are left by the next call when a call had no time for a second attempt")
+    func acrossCalls() async throws {
+        let members = [try await FakeMember(), try await FakeMember(name: "n2")]
+        defer { for member in members { member.stop() } }
+        let client = try await Client.hasty(members)
+        members[0].from(nowOn: .silence)
+        await #expect(throws: ClientError.self) { try await client.get("k") }
+        #expect(await client.inOrder.map(\.port) == [members[1].port, members[0].port])
+        await client.close()
+    }
+
     @Test("end a call at its deadline when there is nobody else, and at once when it is cancelled")
     func nobodyAnswers() async throws {
         let silent = [try await Frozen(), try await Frozen()]

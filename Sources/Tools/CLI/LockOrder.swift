@@ -2,6 +2,7 @@ import Base
 import Client
 import Console
 import EventLoop
+import Glibc
 import Keyspace
 import Synchronization
 
@@ -32,6 +33,13 @@ struct LockOrder: Equatable, Sendable {
         guard let text = try arguments.text("--wait") else { return }
         guard value != nil else { throw UsageError("elect: --wait is for a candidate, which needs a VALUE") }
         wait = try Interval(text, of: "--wait", from: .zero, to: .days(365))
+    }
+
+    /// Whether this process runs under the same lock, as the key that a holder gives its command shows.
+    var isNested: Bool {
+        guard let variable = getenv("SWIFTWATER_LOCK_KEY") else { return false }
+        let key = UnsafeRawBufferPointer(start: variable, count: strlen(variable))
+        return key.lastIndex(of: UInt8(ascii: "/")).map { key[..<$0].elementsEqual(name.array) } ?? false
     }
 
     func explanation(of loss: LockLoss) -> String {
@@ -80,6 +88,8 @@ extension Runner {
             try await client.followHolder(of: order.name) { [self] holder in write(line(holder)) }
             return Printed()
         }
+        // It may be a background job that the holder does not wait for, so it is not refused.
+        if order.isNested { client.options.onObstacle?("a parent process already holds \(order.name), and locks are not reentrant") }
         let deadline = order.wait.map { Loop.now + $0 } ?? .never
         let interrupted = order.command.isEmpty ? Printed() : failed("interrupted: the command was not run", code: .unavailable)
         let command = SupervisedCommand()

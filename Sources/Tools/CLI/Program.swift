@@ -192,9 +192,15 @@ package struct Program: Sendable {
         return try environmentEndpoints()?.endpoints ?? [Self.defaultEndpoint]
     }
 
+    /// An empty variable is usually a substitution that has failed, so it does not mean the default.
+    private func setting(_ variable: String) throws(UsageError) -> String? {
+        let text = environment(variable)
+        guard text != "" else { throw .emptyValue(of: variable) }
+        return text
+    }
+
     private func environmentEndpoints() throws(UsageError) -> EndpointList? {
-        guard let text = environment(Self.environmentVariable) else { return nil }
-        guard !text.isEmpty else { throw .emptyValue(of: Self.environmentVariable) }
+        guard let text = try setting(Self.environmentVariable) else { return nil }
         return try EndpointList(text, of: Self.environmentVariable)
     }
 
@@ -263,7 +269,8 @@ package struct Program: Sendable {
 
     private func authorities(_ connection: Grammar.Connection) throws(UsageError) -> String? {
         let borrowed = try etcdctl.file("CACERT", for: connection)
-        return connection.authorities ?? environment("SWIFTWATER_CA") ?? borrowed
+        if let named = connection.authorities { return named }
+        return try setting("SWIFTWATER_CA") ?? borrowed
     }
 
     /// The endpoints need TLS, and nothing says whom to trust.
@@ -274,8 +281,8 @@ package struct Program: Sendable {
 
     /// Nil: without TLS.
     package func credentials(_ connection: Grammar.Connection) throws(UsageError) -> CredentialStore? {
-        var certificate = connection.certificate ?? environment("SWIFTWATER_CERT")
-        var key = connection.key ?? environment("SWIFTWATER_KEY")
+        var certificate = connection.certificate == nil ? try setting("SWIFTWATER_CERT") : connection.certificate
+        var key = connection.key == nil ? try setting("SWIFTWATER_KEY") : connection.key
         guard let authorities = try authorities(connection) else {
             guard certificate == nil else { throw UsageError("--cert requires --ca to verify the server") }
             guard try !lacksAuthority(connection) else {

@@ -30,7 +30,9 @@ extension Client {
                 let left = deadline - loop.now
                 guard left > .zero else { throw error(doubt.map { .outcomeUnknown($0) } ?? .noAnswer) }
                 let token = etcdToken
+                let sent = loop.now
                 let result = await attempt(endpoint, path, message, timeout: isSafe || session != nil ? min(left, patience) : left)
+                passOverIfSilent(endpoint, result.status, since: sent)
                 if try await renews(token, refusedWith: result.status, at: path) { break }
                 if await pausesForRateLimit(result.status, until: deadline) {
                     unasked.insert(endpoint, at: 0)
@@ -62,7 +64,7 @@ extension Client {
                 }
             }
             note(unasked: unasked, in: &attempts)
-            replaceConnections(failingSince: began, wasRefused: othersAnswer)
+            replaceConnections(failingSince: first ?? began, wasRefused: othersAnswer)
             guard loop.now < deadline, !isBarredByTLS(since: began) else { throw error(doubt.map { .outcomeUnknown($0) } ?? .noAnswer) }
             rounds += 1
             // The whole cluster may be slower than one attempt allows.

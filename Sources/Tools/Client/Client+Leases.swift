@@ -2,6 +2,7 @@ import Base
 import EventLoop
 import GRPC
 import Keyspace
+import Synchronization
 import Wire
 
 /// Why a lease is kept alive no longer.
@@ -14,6 +15,17 @@ public enum LeaseLoss: Sendable, Equatable {
     case cancelled
 }
 
+/// The time until which a lease certainly exists, by `BootClock`. It counts from before a request, which a member has received later.
+final class LeaseExpiry: Sendable {
+    private let end: Mutex<Instant>
+
+    init(_ end: Instant) { self.end = Mutex(end) }
+
+    var left: Interval { end.withLock { $0 - BootClock.now } }
+
+    func extend(to instant: Instant) { end.withLock { $0 = instant } }
+}
+
 extension Client {
     /// Begins a lease, which ends when it was not kept alive for its time to live (1 second to 365 days).
     public func grant(ttl: Interval) async throws(ClientError) -> Lease {
@@ -22,25 +34,42 @@ extension Client {
         return try read(answer, isWrite: true, codec.decodeGrantResponse)
     }
 
+    /// Begins a lease whose ID is known even if no response comes, so that it can be revoked.
+    func grant(_ lease: Lease) async throws(ClientError) {
+        do throws(ClientError) {
+            _ = try await call(Self.grantPath, codec.encodeGrant(lease), isSafe: true)
+        } catch {
+            // An earlier attempt has succeeded.
+            guard case .rejected(let status) = error.kind, status.code == .alreadyExists else { throw error }
+        }
+    }
+
     /// Keeps a lease alive until it is lost, or the task is cancelled.
     @discardableResult
-    public func keepAlive(_ lease: Lease) async -> LeaseLoss { await keepAlive(lease, requestedAt: loop.now) }
+    public func keepAlive(_ lease: Lease) async -> LeaseLoss {
+        await keepAlive(lease.id, LeaseExpiry(BootClock.now + .milliseconds(max(lease.ttlMs, 1))))
+    }
 
-    func keepAlive(_ lease: Lease, requestedAt: Instant) async -> LeaseLoss {
-        var ttl = Interval.milliseconds(max(lease.ttlMs, 1))
-        // When it ends unless somebody answers. It counts from before the request: a member has heard it later.
-        var end = requestedAt + ttl
+    /// Timers stand still during a suspend, so the clock is read this often.
+    private static let suspendCheck = Interval.seconds(1)
+
+    func keepAlive(_ id: UInt64, _ expiry: LeaseExpiry) async -> LeaseLoss {
+        var due = BootClock.now
         while !Task.isCancelled {
-            let asked = loop.now
-            guard asked < end else { return .outOfTouch }
+            let asked = BootClock.now
+            let left = expiry.left
+            guard left > .zero else { return .outOfTouch }
+            guard asked >= due else {
+                await pause(min(due - asked, Self.suspendCheck, left))
+                continue
+            }
             do throws(ClientError) {
-                let now = try await keepAliveOnce(lease.id, within: min(options.timeout, end - asked))
-                guard now.ttlMs > 0 else { return .ended }
-                ttl = .milliseconds(now.ttlMs)
-                end = asked + ttl
-                await pause(asked + Interval(nanoseconds: ttl.nanoseconds / 3) - loop.now)
+                let ttl = Interval.milliseconds(try await keepAliveOnce(id, within: min(options.timeout, left)).ttlMs)
+                guard ttl > .zero else { return .ended }
+                expiry.extend(to: asked + ttl)
+                due = asked + Interval(nanoseconds: ttl.nanoseconds / 3)
             } catch {
-                await pause(min(options.maxBackoff, end - loop.now))
+                due = BootClock.now + options.maxBackoff
             }
         }
         return .cancelled

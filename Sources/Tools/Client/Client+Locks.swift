@@ -48,8 +48,10 @@ extension Client {
         while true {
             do {
                 let request = Wire.LockRequest(name, lease: place.lease.id, value: .data(value))
-                let (lock, result) = try await whileKeeping(place) { guardKey in
+                let (lock, result) = try await whileKeeping(place) { [expiry = place.expiry] guardKey in
                     let status = try await self.waitForTurn(request, until: deadline)
+                    // After a pause or a suspend, the response may be older than the lease's time to live.
+                    guard expiry.left > .zero else { throw LockLoss.outOfTouch }
                     let lock = HeldLock(key: status.key, token: status.token)
                     hasEntered.store(true, ordering: .sequentiallyConsistent)
                     guardKey(status)
@@ -79,13 +81,18 @@ extension Client {
 
     private struct QueuePlace {
         let lease: Lease
-        /// The lease's time to live counts from here.
-        let requestedAt: Instant
+        let expiry: LeaseExpiry
     }
 
     private func grantPlace(ttl: Interval) async throws(ClientError) -> QueuePlace {
-        let requestedAt = loop.now
-        return QueuePlace(lease: try await grant(ttl: ttl), requestedAt: requestedAt)
+        let lease = Lease(id: .random(in: 1..<(1 << 53)), ttlMs: ttl.milliseconds)
+        let expiry = LeaseExpiry(BootClock.now + ttl)
+        do { try await grant(lease) } catch {
+            // Without a connection, the revocation would only delay the caller's exit.
+            if Task.isCancelled, channels.values.contains(where: { $0.state == .ready }) { await giveBack(lease) }
+            throw error
+        }
+        return QueuePlace(lease: lease, expiry: expiry)
     }
 
     /// Repeats `request` while no member answers it.
@@ -113,7 +120,7 @@ extension Client {
     ) async throws -> Value {
         let (grants, grant) = AsyncStream.makeStream(of: Wire.LockStatus.self)
         // Not child tasks: a cancelled body keeps the lock until it has ended, and can still lose it.
-        let renewal = Task { await keepAlive(place.lease, requestedAt: place.requestedAt) }
+        let renewal = Task { await keepAlive(place.lease.id, place.expiry) }
         let deletion = Task {
             for await status in grants { return try await waitUntilBroken(status) }
             throw CancellationError()

@@ -16,6 +16,15 @@ extension Client {
         preferred = endpoints.firstIndex(of: endpoint) ?? preferred
     }
 
+    /// A call that is cancelled sooner says nothing about its member.
+    private static let leastSilence = Interval.milliseconds(500)
+
+    /// Makes the next call begin at another member if this one has left an attempt unanswered. A call may have no time for a second attempt.
+    func passOverIfSilent(_ endpoint: Endpoint, _ status: Status, since sent: Instant) {
+        let wasSilent = status.code == .deadlineExceeded || status.code == .cancelled && loop.now - sent >= Self.leastSilence
+        if wasSilent, endpoints[preferred % endpoints.count] == endpoint { preferred = (preferred + 1) % endpoints.count }
+    }
+
     /// Takes the next member to ask out of `members`: the first one to which a connection stands. Connects to them one after
     /// the other, `connectStagger` apart, or at once when the one before has failed (RFC 8305, section 5). When none can be
     /// reached, it is the first of them: to ask it tells why.

@@ -19,7 +19,19 @@ final class WriteSession {
     /// session remembers.
     static let spread = 200
 
-    init(id: UInt64) { self.id = id }
+    /// When the last write that a member answered was sent, by `BootClock`.
+    var usedAt: Instant
+
+    /// A minute less than the time after which the cluster ends an idle session.
+    static let idleLimit = Interval.seconds(29 * 60)
+
+    init(id: UInt64) {
+        self.id = id
+        usedAt = BootClock.now
+    }
+
+    /// In an expired session, a write whose first attempt gets no response has an unknown outcome.
+    var mayHaveExpired: Bool { BootClock.now - usedAt >= Self.idleLimit }
 
     /// Waits for room, and gives the next sequence.
     func begin(isolation: isolated (any Actor)? = #isolation) async -> UInt64 {
@@ -50,7 +62,7 @@ extension Client {
         let began = loop.now
         let deadline = began + options.timeout
         while true {
-            guard let session = try await session(until: deadline) else {
+            guard let session = try await session(since: began) else {
                 return try await call(path, encode(nil), isSafe: false, since: began, timeout: deadline - loop.now)
             }
             let sequence = await session.begin()
@@ -58,8 +70,10 @@ extension Client {
                 Wire.RequestID(sessionID: session.id, sequence: sequence, lowestAwaited: session.oldest))
             do throws(ClientError) {
                 defer { session.end(sequence) }
-                return try await call(
-                    path, request, isSafe: false, in: session, since: began, timeout: deadline - loop.now)
+                let sent = BootClock.now
+                let response = try await call(path, request, isSafe: false, in: session, since: began, timeout: deadline - loop.now)
+                session.usedAt = max(session.usedAt, sent)
+                return response
             } catch {
                 // It was sent once and not applied: a new session may try.
                 guard case .sessionExpired = error.kind, loop.now < deadline else { throw error }
@@ -68,19 +82,19 @@ extension Client {
     }
 
     /// This client's session, opened when there is none; nil if the options say so.
-    private func session(until deadline: Instant) async throws(ClientError) -> WriteSession? {
+    private func session(since began: Instant) async throws(ClientError) -> WriteSession? {
         while true {
-            if let writeSession { return writeSession }
+            if let writeSession, !writeSession.mayHaveExpired { return writeSession }
             guard options.usesSession else { return nil }
             if isOpeningSession {
                 await withUnsafeContinuation { sessionWaiters.append($0) }
             } else {
-                try await openSession(until: deadline)
+                try await openSession(since: began)
             }
         }
     }
 
-    private func openSession(until deadline: Instant) async throws(ClientError) {
+    private func openSession(since began: Instant) async throws(ClientError) {
         isOpeningSession = true
         defer {
             isOpeningSession = false
@@ -91,7 +105,8 @@ extension Client {
         do throws(ClientError) {
             // To open one in vain does no harm.
             let answer = try await call(
-                Self.openSessionPath, codec.encodeOpenSessionRequest(), isSafe: true, timeout: deadline - loop.now, writesLog: true)
+                Self.openSessionPath, codec.encodeOpenSessionRequest(), isSafe: true, since: began,
+                timeout: began + options.timeout - loop.now, writesLog: true)
             let id = try read(answer, isWrite: false, codec.decodeOpenSessionResponse)
             writeSession = WriteSession(id: id)
         } catch {

@@ -90,6 +90,7 @@ extension Client {
                 let left = max(.milliseconds(1), deadline - loop.now)
                 let patience = only == nil ? min(left, attemptLimit) : left
                 let token = etcdToken
+                let sent = loop.now
                 let (end, hasBegun) = await read(from: endpoint, patience, buffer, decode, body) {
                     let call = channel(to: endpoint).stream(path, metadata: credentials(for: endpoint, adding: metadata))
                     call.send(request)
@@ -100,6 +101,7 @@ extension Client {
                     if only == nil { prefer(endpoint) }
                     return
                 }
+                if !hasBegun { passOverIfSilent(endpoint, end.status, since: sent) }
                 if !hasBegun, try await renews(token, refusedWith: end.status, at: path) { break }
                 if !hasBegun, await pausesForRateLimit(end.status, until: deadline) {
                     unasked.insert(endpoint, at: 0)
