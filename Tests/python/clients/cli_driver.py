@@ -11,8 +11,11 @@ SETTINGS = json.loads(sys.argv[1])
 # The command under a lock. It ends with its input, and reports SIGTERM.
 JOB = """
 trap 'echo "{\\"event\\": \\"terminated\\"}"; exit' TERM
+[ -z "$STUBBORN" ] || trap 'echo "{\\"event\\": \\"cancelled\\"}"; read -r _; exit' TERM
 echo "{\\"event\\": \\"held\\", \\"token\\": $SWIFTWATER_LOCK_TOKEN, \\"key\\": \\"$SWIFTWATER_LOCK_KEY\\"}"
-[ -z "$BREAK" ] || exec "$SWIFTWATER_PROGRAM" --endpoints "$BREAK" del "$SWIFTWATER_LOCK_KEY" >/dev/null
+[ -z "$BREAK" ] || exec "$SWIFTWATER_PROGRAM" --endpoints "$ENDPOINT" del "$SWIFTWATER_LOCK_KEY" >/dev/null
+[ -z "$AGAIN" ] || exec "$SWIFTWATER_PROGRAM" --endpoints "$ENDPOINT" lock "$AGAIN" -- true
+[ -z "$COMPUTE" ] || { timeout --foreground "$COMPUTE" sh -c 'while :; do :; done'; exit 0; }
 read -r _
 exit 0
 """
@@ -25,8 +28,9 @@ def say(command, **fields):
         print(json.dumps(dict(fields, id=command["id"])), flush=True)
 
 
-def connection_options():
-    words = ["--output", "json", "--endpoints", ",".join(SETTINGS["endpoints"]), "--timeout", f"{SETTINGS['timeout']}s"]
+def connection_options(command):
+    words = ["--output", "json", "--timeout", f"{command.get('timeout', SETTINGS['timeout'])}s"]
+    words += ["--endpoints", ",".join(SETTINGS["endpoints"])] if "endpoints" in SETTINGS else []
     for name in "ca", "cert", "key", "user", "password":
         words += [f"--{name}", SETTINGS[name]] if name in SETTINGS else []
     return words
@@ -57,9 +61,10 @@ def arguments(command):
 class Run:
     def __init__(self, command):
         self.command, self.result, self.errors, self.is_cancelled, self.was_held = command, None, [], False, False
-        variables = {"BREAK": SETTINGS["endpoints"][0] if command.get("break") else ""}
+        variables = {name.upper(): str(command.get(name, "")) for name in ("break", "compute", "stubborn")}
+        variables |= {"ENDPOINT": SETTINGS.get("endpoints", [""])[0], "AGAIN": command["name"] if command.get("again") else ""}
         variables |= {"SWIFTWATER_TOKEN": SETTINGS["token"]} if "token" in SETTINGS else {}
-        self.process = subprocess.Popen([os.environ["SWIFTWATER_PROGRAM"], *connection_options(), *arguments(command)], text=True,
+        self.process = subprocess.Popen([os.environ["SWIFTWATER_PROGRAM"], *connection_options(command), *arguments(command)], text=True,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=os.environ | variables)
         self.thread = threading.Thread(target=self.follow, daemon=True)
         self.thread.start()
@@ -102,6 +107,8 @@ class Run:
                 say(self.command, event="leader", value=line and line["value"])
             case "lock" if line["event"] == "held":
                 self.was_held = True
+                say(self.command, **line)
+            case "lock" if line["event"] == "cancelled":
                 say(self.command, **line)
             case "lock" if not self.is_cancelled:
                 say(self.command, event="lost")

@@ -12,7 +12,7 @@ Its one argument is JSON:
     instrumented   the driver first sets up tracing as an application does, with any instrumentation of the library's transport
 
 Each line of input is a command, `{"id": 7, "op": "get", "key": "k"}`, and commands run concurrently. Each line of output has the `id` of
-its command. A command may print lines with an `event`, and ends with one that has a `result`, or an `error`, its `message` and any `reason`.
+its command. A command may print lines with an `event`, and ends with a `result`, or an `error`, its `message` and any `reason`.
 
     op             fields                        events                         result
     get            key, local?                                                  the value as text, or null
@@ -94,9 +94,11 @@ from pathlib import Path
 import pytest
 import python_package
 from expect import eventually
+from members import Daemon
 from rig import PATIENCE, ROOT, Process
 
 HERE = Path(__file__).parent
+RULES = (ROOT / "docs/use/clients.md").read_text()
 COMMANDS = {
     "python": [sys.executable, HERE / "python_driver.py"],
     "asyncio": [sys.executable, HERE / "asyncio_driver.py"],
@@ -110,6 +112,7 @@ class Failed(Exception):
     def __init__(self, line):
         super().__init__(f"{line['error']}: {line['message']}")
         self.kind = line["error"]
+        self.reason = line.get("reason")
 
 
 class Command:
@@ -146,11 +149,11 @@ class Command:
             pass
         return line["result"]
 
-    def fails(self, *kinds):
+    def fails(self, *kinds, reason=None):
         """Returns the message."""
         with pytest.raises(Failed) as raised:
             self.result()
-        assert raised.value.kind in kinds, str(raised.value)
+        assert raised.value.kind in kinds and reason in (None, raised.value.reason), f"{raised.value} ({raised.value.reason})"
         return str(raised.value)
 
     def ends(self):
@@ -171,11 +174,11 @@ class Driver:
 
     serial = itertools.count(1)
 
-    def __init__(self, rig, name, endpoints, prefix=(), timeout=PATIENCE - 10, release=None, **settings):
-        """`release` has the variables that select another version's package and command line."""
-        argument = json.dumps(dict(settings, endpoints=list(endpoints), timeout=timeout))
-        environment = release or {"PYTHONPATH": python_package.SOURCE, "SWIFTWATER_PROGRAM": rig.binaries / "swiftwater"}
-        self.process = Process(rig, f"{name}-{next(self.serial)}", *prefix, *COMMANDS[name], argument, env=environment)
+    def __init__(self, rig, name, endpoints, prefix=(), timeout=PATIENCE - 10, env=None, program=None, **settings):
+        """`program` replaces the driver, as with that of another release."""
+        argument = json.dumps(dict(settings, timeout=timeout) | ({"endpoints": list(endpoints)} if endpoints else {}))
+        environment = {"PYTHONPATH": python_package.SOURCE, "SWIFTWATER_PROGRAM": rig.binaries / "swiftwater"} | (env or {})
+        self.process = Process(rig, f"{name}-{next(self.serial)}", *prefix, *(program or COMMANDS[name]), argument, env=environment)
         self.process.start(stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.commands, self.numbers = {}, itertools.count(1)
         threading.Thread(target=self.read, daemon=True).start()
@@ -193,8 +196,15 @@ class Driver:
     def call(self, op, **fields):
         return self.start(op, **fields).result()
 
+    def burst(self, *calls, **fields):
+        """The results of calls that all succeed."""
+        lines = self.call("burst", calls=calls, **fields)
+        failures = [line for line in lines if "error" in line]
+        assert not failures, f"{len(failures)} of {len(lines)} calls failed: {failures[0]}"
+        return [line["result"] for line in lines]
+
     def refusal(self):
-        """The message for settings that cannot work, whether the client's creation fails or its first call."""
+        """The message for settings that cannot work, whether the client's creation fails or its first call. None if they work."""
         command = Command(self, 0)
         with contextlib.suppress(BrokenPipeError):
             command = self.start("get", key="k")
@@ -203,6 +213,8 @@ class Driver:
             with contextlib.suppress(BrokenPipeError):
                 self.process.child.stdin.close()
             return self.process.log()
+        if "result" in command.lines.queue[0]:
+            return None
         return command.fails("Error", "Refused", "Unavailable")
 
     def watch(self, prefix, revision=1):
@@ -226,7 +238,15 @@ class Participant:
         """Starts a driver for the members or relays named, or for all members."""
         if (hosts := self.rig.directory / f"hosts-{self.name}").exists():
             settings["prefix"] = ["unshare", "-Urm", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', hosts]
-        return Driver(self.rig, self.name, endpoints or [each.endpoint for each in through or self.rig.members], **settings)
+        if endpoints is None:
+            endpoints = [each.endpoint for each in through or self.rig.members]
+        return Driver(self.rig, self.name, endpoints, **settings)
+
+    def own_member(self, *flags):
+        """A cluster of one, whose leases, log and metrics show this client alone."""
+        member = Daemon(self.rig, f"own-{self.name}", flags).start().wait_until_ready()
+        member.wait_until_founded()
+        return member
 
     def publish(self, *numbers, to=None):
         """For this client's drivers, or those of another, store.test and other.test get the addresses 127.0.0.NUMBER."""
@@ -241,7 +261,12 @@ class Participant:
 
 
 def scenario(rule, **inexpressible):
-    """Runs a test's body side by side for each of the module's clients, except those named here with a reason."""
+    """Runs a test's body side by side for each of the module's clients, except those named here with a reason.
+
+    `rule` is the heading in docs/use/clients.md of the rule that it checks, or None for a recipe.
+    """
+    assert rule is None or f"\n### {rule}\n" in RULES, f"docs/use/clients.md has no rules under '{rule}'"
+
     def decorate(body):
         @functools.wraps(body)
         def test(clients, **fixtures):
@@ -257,7 +282,7 @@ def scenario(rule, **inexpressible):
                     pass
                 except BaseException as error:
                     barrier.abort()
-                    error.add_note(f"client: {name}; " + (f"rule {rule} of docs/use/clients.md" if rule else "a recipe"))
+                    error.add_note(f"client: {name}; " + (f"see '{rule}' in docs/use/clients.md" if rule else "a recipe"))
                     raise
 
             with ThreadPoolExecutor(len(names)) as pool:

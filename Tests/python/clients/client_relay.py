@@ -10,6 +10,17 @@ import time
 from rig import free_address
 
 
+def count_requests(sent):
+    """In what a connection has carried: HTTP/2's HEADERS frames, or the request lines of HTTP/1.1."""
+    if not sent.startswith(b"PRI "):
+        return sent.count(b" HTTP/1.1\r\n")
+    count, offset = 0, len(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+    while offset + 9 <= len(sent):
+        count += sent[offset + 3] == 1
+        offset += 9 + int.from_bytes(sent[offset:offset + 3])
+    return count
+
+
 class Relay:
     """Gives each new connection to the next member. Its attributes may change at any time."""
 
@@ -22,7 +33,13 @@ class Relay:
         self.deafening, self.times = b"", 0
         # One connection is reset after this many bytes of responses.
         self.cut_after = math.inf
-        self.clients = []
+        # A request with these bytes waits for `deliver_late`, and its client's connection is reset.
+        self.detaining, self.detained = None, []
+        # Called with each piece of a request before it is passed on.
+        self.on_request = lambda data: None
+        self.clients, self.forgotten = [], []
+        # All that each connection has carried to its member.
+        self.sent = []
         host, port = self.endpoint.split(":")
         listener = members[0].rig.enter_context(socket.create_server((host, int(port))))
         threading.Thread(target=self.accept, args=(listener, members), daemon=True).start()
@@ -35,6 +52,18 @@ class Relay:
         for client in list(self.clients):
             with contextlib.suppress(OSError):
                 client.shutdown(socket.SHUT_RDWR)
+
+    def forget_connections(self):
+        """As a gateway does with idle ones: nobody is told, and a client's next bytes are answered with a reset."""
+        self.forgotten = list(self.clients)
+
+    def deliver_late(self):
+        for server, data in self.detained:
+            server.sendall(data)
+
+    @property
+    def request_count(self):
+        return sum(map(count_requests, self.sent))
 
     def accept(self, listener, members):
         for member in itertools.cycle(members):
@@ -56,18 +85,33 @@ class Relay:
         with contextlib.suppress(OSError):
             while data := source.recv(16384):
                 time.sleep(self.delay + len(data) / self.rate)
-                if not self.is_silent:
+                if source in self.forgotten:
+                    source.shutdown(socket.SHUT_RDWR)
+                elif not self.is_silent and target not in self.forgotten:
                     yield data
-        if not self.is_silent:
+        if not self.is_silent and target not in self.forgotten:
             target.shutdown(socket.SHUT_RDWR)
 
     def pass_requests(self, client, server, is_deaf):
+        self.sent.append(sent := bytearray())
         with contextlib.suppress(OSError):
             for data in self.pieces(client, server):
+                sent += data
+                self.on_request(data)
+                if self.detaining and self.detaining in data:
+                    return self.detain(data, client, server)
                 if self.times and self.deafening in data:
                     self.times -= 1
                     is_deaf.set()
                 server.sendall(data)
+
+    def detain(self, data, client, server):
+        # The end of the request may come in a piece of its own.
+        time.sleep(0.05)
+        with contextlib.suppress(BlockingIOError):
+            data += client.recv(16384, socket.MSG_DONTWAIT)
+        self.detained.append((server, data))
+        client.shutdown(socket.SHUT_RDWR)
 
     def pass_responses(self, server, client, is_deaf):
         sent = 0

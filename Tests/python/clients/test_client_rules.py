@@ -20,7 +20,7 @@ sw = python_package.load()
 # With this timeout, a call that is retried outlasts the test's patience.
 FOREVER = 3600
 NO_OBJECTS = dict.fromkeys(["cli", "typescript", "swift"], "a lock is no object that could be entered")
-NO_RECIPES = {"cli": "scripts use `watch --initial`, `set --ttl` and `set --if-absent`", "swift": "it has `follow`, leases and conditions"}
+NO_RECIPES = {"cli": "scripts use `watch --initial`, `set --ttl` and `set --if-absent`"}
 
 
 @pytest.fixture
@@ -46,13 +46,13 @@ def wait_for_queue(db, name, length):
     eventually(lambda: db.count(f"{name}/") == length, f"the lock's queue has {length} keys")
 
 
-def outlast_a_lease(db, name):
-    """Returns once a lease of ten seconds would have expired without renewals."""
-    db.set(f"timer-{name}", "", ttl=11)
+def outlast_a_lease(db, name, ttl=10):
+    """Returns once such a lease would have expired without renewals."""
+    db.set(f"timer-{name}", "", ttl=ttl + 1)
     eventually(lambda: db.get(f"timer-{name}") is None, "the timer expires")
 
 
-@scenario(rule=1)
+@scenario(rule="Outcomes")
 def test_a_write_whose_response_is_lost_applies_once_or_is_unknown(me, cluster, db):
     relay = Relay(cluster[0]).lose_responses_to("<once>", times=1)
     me.connect(relay).call("append", key=me.name, value="<once>")
@@ -62,7 +62,7 @@ def test_a_write_whose_response_is_lost_applies_once_or_is_unknown(me, cluster, 
     assert db.get(me.name) == b"<once><never>"
 
 
-@scenario(rule=1)
+@scenario(rule="Outcomes")
 def test_a_write_that_was_never_sent_is_unavailable(me, cluster):
     client = me.connect(timeout=3)
     client.call("set", key=me.name, value="a")
@@ -71,7 +71,7 @@ def test_a_write_that_was_never_sent_is_unavailable(me, cluster):
     client.start("set", key=me.name, value="b").fails("Unavailable")
 
 
-@scenario(rule=1)
+@scenario(rule="Outcomes")
 def test_an_expired_session_is_replaced_unless_a_write_is_in_doubt(me, cluster, db):
     relay = Relay(cluster[0]).lose_responses_to("<doubt>")
     client, doubtful = me.connect(), me.connect(relay).start("append", key=me.name, value="<doubt>")
@@ -87,7 +87,7 @@ def test_an_expired_session_is_replaced_unless_a_write_is_in_doubt(me, cluster, 
 
 @pytest.mark.cluster(failover=True)
 @pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "frozen"])
-@scenario(rule=1)
+@scenario(rule="Outcomes")
 def test_each_write_is_applied_and_seen_once_through_the_loss_of_the_leader(me, cluster, db, fault):
     me.together(lambda: cluster.cli("transfer-leadership", "n1"))
     client = me.connect()
@@ -104,7 +104,7 @@ def test_each_write_is_applied_and_seen_once_through_the_loss_of_the_leader(me, 
     assert [watch.next()["value"] for _ in range(count + 1)] == ["x" * length for length in range(1, count + 1)] + ["x" * count + "!"]
 
 
-@scenario(rule=1)
+@scenario(rule="Outcomes")
 def test_values_that_take_longer_than_an_attempt_cross_a_slow_link(me, cluster, db):
     writer, reader, watcher = (me.connect(Relay(cluster[0], rate=100_000)) for _ in range(3))
     watch, value = watcher.watch(me.name), "x" * 350_000
@@ -131,21 +131,21 @@ def survives_a_frozen_member(me, db, client, freeze):
 
 
 @pytest.mark.cluster(failover=True)
-@scenario(rule=2)
+@scenario(rule="Failover")
 def test_a_frozen_leader_is_left(me, cluster, db):
     me.together(lambda: cluster.cli("transfer-leadership", "n1"))
     survives_a_frozen_member(me, db, me.connect(), cluster[0].pause)
 
 
 @pytest.mark.cluster()
-@scenario(rule=2)
+@scenario(rule="Failover")
 def test_behind_a_load_balancer_a_new_connection_reaches_another_member(me, cluster, db):
     me.together(lambda: cluster.cli("transfer-leadership", "n3"))
     survives_a_frozen_member(me, db, me.connect(Relay(*cluster.members)), cluster[0].pause)
 
 
 @pytest.mark.cluster()
-@scenario(rule=2)
+@scenario(rule="Failover")
 def test_a_name_is_resolved_again_and_its_silent_address_is_left(me, cluster, db):
     me.together(lambda: cluster.cli("transfer-leadership", "n3"))
     port = free_address().split(":")[1]
@@ -164,7 +164,7 @@ def test_a_name_is_resolved_again_and_its_silent_address_is_left(me, cluster, db
     assert me.connect(endpoints=[f"store.test:{port}"]).call("get", key=f"key-{me.name}") == "after"
 
 
-@scenario(rule=3)
+@scenario(rule="Freshness")
 def test_a_watch_resumes_after_an_outage_longer_than_the_timeout(me, cluster, db):
     watch = me.connect(timeout=1).watch(me.name)
     db.set(me.name, "before")
@@ -174,7 +174,7 @@ def test_a_watch_resumes_after_an_outage_longer_than_the_timeout(me, cluster, db
     assert watch.next()["value"] is None
 
 
-@scenario(rule=3)
+@scenario(rule="Freshness")
 def test_a_watch_that_breaks_within_a_revision_repeats_nothing(me, cluster, db):
     relay, keys = Relay(cluster[0]), [f"{me.name}/{number}" for number in range(4)]
     relay.cut_after = 5 << 19
@@ -185,7 +185,7 @@ def test_a_watch_that_breaks_within_a_revision_repeats_nothing(me, cluster, db):
     assert relay.cut_after > 5 << 19
 
 
-@scenario(rule=3)
+@scenario(rule="Freshness")
 def test_a_watch_ends_if_its_history_is_compacted(me, cluster, db):
     first = db.set(me.name, "x")
     me.together(lambda: cluster.cli("compact", db.set("newest", "")))
@@ -206,7 +206,7 @@ def force(cluster):
 
 
 @pytest.mark.parametrize("replace", [wipe, restore, force])
-@scenario(rule=3)
+@scenario(rule="Freshness")
 def test_a_watch_ends_if_the_store_is_another_one(me, cluster, db, replace):
     me.together(lambda: cluster.cli("backup", "backup"))
     watch = me.connect().watch(me.name)
@@ -218,7 +218,7 @@ def test_a_watch_ends_if_the_store_is_another_one(me, cluster, db, replace):
 
 
 @pytest.mark.cluster(failover=True)
-@scenario(rule=3)
+@scenario(rule="Freshness")
 def test_a_member_that_lags_is_not_another_store(me, cluster, db):
     me.together(cluster[2].stop)
     watch = me.connect(cluster[0], cluster[2]).watch(me.name)
@@ -230,7 +230,7 @@ def test_a_member_that_lags_is_not_another_store(me, cluster, db):
     assert watch.next()["value"] == "next"
 
 
-@scenario(rule=4)
+@scenario(rule="Exclusion")
 def test_all_clients_take_turns_and_each_entry_has_a_new_token(me, cluster, db):
     client, tokens = me.connect(), []
     for _ in range(5):
@@ -242,7 +242,7 @@ def test_all_clients_take_turns_and_each_entry_has_a_new_token(me, cluster, db):
     assert tokens == sorted(set(tokens))
 
 
-@scenario(rule=4, **NO_OBJECTS)
+@scenario(rule="Exclusion", **NO_OBJECTS)
 def test_a_second_entry_into_a_held_lock_waits_or_raises(me, cluster, db):
     client = me.connect()
     first = client.hold(me.name, object="shared")
@@ -256,7 +256,7 @@ def test_a_second_entry_into_a_held_lock_waits_or_raises(me, cluster, db):
     wait_for_queue(db, me.name, 0)
 
 
-@scenario(rule=5, swift="a lock has no timeout; the caller cancels its task")
+@scenario(rule="Cleanup")
 def test_a_wait_that_times_out_leaves_nothing(me, cluster, db):
     client = me.connect()
     with db.lock(me.name):
@@ -265,7 +265,7 @@ def test_a_wait_that_times_out_leaves_nothing(me, cluster, db):
             assert db.count(f"{me.name}/") == 1
 
 
-@scenario(rule=5)
+@scenario(rule="Cleanup")
 def test_a_cancelled_wait_leaves_nothing_even_if_its_write_is_unanswered(me, cluster, db):
     relay, name = Relay(cluster[0]), f"door-of-{me.name}"
     client = me.connect(relay)
@@ -284,14 +284,14 @@ def test_a_cancelled_wait_leaves_nothing_even_if_its_write_is_unanswered(me, clu
     wait_for_queue(db, name, 0)
 
 
-@scenario(rule=6)
+@scenario(rule="Exclusion")
 def test_a_holder_learns_that_its_key_was_deleted(me, cluster, db):
     lock = me.connect().hold(me.name, ttl=600)
     db.delete(lock.key)
     lock.fails("LockLost")
 
 
-@scenario(rule=6)
+@scenario(rule="Exclusion")
 def test_a_holder_that_is_cut_off_learns_of_its_loss_before_the_next_one_enters(me, cluster, db):
     relay = Relay(cluster[0])
     lock = me.connect(relay).hold(me.name)
@@ -305,7 +305,7 @@ def test_a_holder_that_is_cut_off_learns_of_its_loss_before_the_next_one_enters(
     lock.fails("LockLost")
 
 
-@scenario(rule=6)
+@scenario(rule="Exclusion")
 def test_an_outage_takes_the_lock_from_its_holder_but_a_waiter_goes_on(me, cluster, db):
     client = me.connect()
     lock = client.hold(me.name, ttl=3)
@@ -317,7 +317,7 @@ def test_an_outage_takes_the_lock_from_its_holder_but_a_waiter_goes_on(me, clust
     assert waiter.until(event="held")["token"] > lock.token
 
 
-@scenario(rule=7)
+@scenario(rule="Mistakes")
 def test_a_waiter_names_a_plain_key_in_the_queue(me, cluster, db):
     db.set(f"{me.name}/1", "sweep the floor")
     client = me.connect()
@@ -328,14 +328,14 @@ def test_a_waiter_names_a_plain_key_in_the_queue(me, cluster, db):
     waiter.until(event="held")
 
 
-@scenario(rule=7, swift="a lock has no timeout")
+@scenario(rule="Mistakes")
 def test_a_timeout_names_a_plain_key_in_the_queue(me, cluster, db):
     db.set(f"{me.name}/1", "sweep the floor")
     message = me.connect().start("lock", name=me.name, ttl=10, wait=0).fails("LockTimeout")
     assert f"{me.name}/1" in message and "another client" not in message
 
 
-@scenario(rule=8)
+@scenario(rule="Cleanup")
 def test_closing_releases_locks_and_ends_every_call_even_in_an_outage(me, cluster, db):
     healthy, stranded = me.connect(timeout=FOREVER), me.connect(timeout=FOREVER)
     commands = [healthy.hold(me.name, ttl=600), healthy.start("lock", name=me.name, ttl=600), healthy.watch(me.name)]
@@ -350,7 +350,7 @@ def test_closing_releases_locks_and_ends_every_call_even_in_an_outage(me, cluste
         command.ends()
 
 
-@scenario(rule=9)
+@scenario(rule="Mistakes")
 def test_an_invalid_call_fails_at_once(me, cluster, db):
     db.set(me.name, ["a list"])
     client = me.connect(timeout=FOREVER)
@@ -358,7 +358,7 @@ def test_an_invalid_call_fails_at_once(me, cluster, db):
     assert "limit" in client.start("set", key=me.name, value="x" * (2 << 20)).fails("Refused")
 
 
-@scenario(rule=9)
+@scenario(rule="Mistakes")
 def test_users_sign_in_again_and_wait_for_their_rate_but_a_refusal_is_final(me, cluster):
     root = cluster.enter_context(sw.Client(cluster.endpoints, user="root", password="pä ss"))
     me.together(lambda: (root.users.add("root", "pä ss"), root.users.grant("root", "root"), root.users.set_authentication(True)))
@@ -381,7 +381,7 @@ def test_users_sign_in_again_and_wait_for_their_rate_but_a_refusal_is_final(me, 
         refused.start("set", key="other", value="x").fails("Refused")
 
 
-@scenario(rule=9)
+@scenario(rule="Mistakes")
 def test_tls_checks_the_name_and_a_certificate_that_fails_ends_the_call_at_once(me, cluster):
     with SecureCluster(members=1) as secure:
         secure.certificates.make("member", "n1", "127.0.0.1", "store.test")
@@ -399,7 +399,7 @@ def test_tls_checks_the_name_and_a_certificate_that_fails_ends_the_call_at_once(
             assert "certificate" in client.start("get", key="k").fails("Unavailable", "Refused").lower()
 
 
-@scenario(rule=10)
+@scenario(rule="Failover")
 def test_a_client_that_loses_its_member_does_not_go_on_in_another_cluster(me, cluster, db):
     # As through a tunnel: from here, the member's own address leads to another cluster.
     far = Daemon(cluster, f"far-{me.name}", ["--advertise", cluster[0].endpoint]).start().wait_until_ready()
@@ -410,7 +410,7 @@ def test_a_client_that_loses_its_member_does_not_go_on_in_another_cluster(me, cl
     assert db.get(me.name) is None
 
 
-@scenario(rule=11, cli="its grammar has tests of its own")
+@scenario(rule="Mistakes", cli="its grammar has tests of its own")
 def test_only_a_call_of_its_own_deletes_every_key(me, cluster, db):
     client = me.connect()
     client.call("set", key=f"{me.name}/k", value="x")
@@ -432,7 +432,7 @@ def test_small_calls(me, cluster, db):
     assert db.get(me.name) == b"40"
 
 
-@scenario(rule=None, cli=NO_RECIPES["cli"])
+@scenario(rule=None, **NO_RECIPES)
 def test_a_view_changes_by_whole_revisions_and_lists_another_store_again(me, cluster, db):
     def both(value):
         return {f"{me.name}/{key}": value for key in "ab"}

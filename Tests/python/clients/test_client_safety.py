@@ -18,12 +18,12 @@ pytestmark = [pytest.mark.suite(seconds=65), pytest.mark.cluster(members=1)]
 clients = test_client_rules.clients
 db = test_client_rules.db
 COMPILED = "the compiler refuses it"
-NO_VIEWS = {"cli": "it has no views", "swift": "`follow` is a sequence of listings"}
+NO_VIEWS = {"cli": "it has no views"}
 # A member reports a watch's progress every ten seconds. With this timeout, a `sync` that waits for the report fails.
 BEFORE_THE_REPORT = 7
 
 
-@scenario(rule=12)
+@scenario(rule="Exclusion")
 def test_a_block_whose_lock_was_just_broken_ends_with_the_loss(me, cluster, db):
     client = me.connect()
     for _ in range(10):
@@ -32,7 +32,7 @@ def test_a_block_whose_lock_was_just_broken_ends_with_the_loss(me, cluster, db):
     assert db.count(f"{me.name}/") == 0
 
 
-@scenario(rule=12)
+@scenario(rule="Exclusion")
 def test_a_block_that_ends_before_it_hears_of_its_broken_lock_ends_with_the_loss(me, cluster, db):
     relay = Relay(cluster[0])
     client = me.connect(relay)
@@ -43,7 +43,7 @@ def test_a_block_that_ends_before_it_hears_of_its_broken_lock_ends_with_the_loss
     holder.fails("LockLost")
 
 
-@scenario(rule=12)
+@scenario(rule="Exclusion")
 def test_a_release_whose_response_is_lost_is_no_loss(me, cluster, db):
     relay = Relay(cluster[0])
     holder = me.connect(relay).hold(me.name, ttl=60)
@@ -52,7 +52,7 @@ def test_a_release_whose_response_is_lost_is_no_loss(me, cluster, db):
     assert relay.times == 0 and db.count(f"{me.name}/") == 0
 
 
-@scenario(rule=13, cli="it signals its command", swift="it cancels the block's task")
+@scenario(rule="Exclusion", cli="it signals its command")
 def test_a_holder_that_was_paused_beyond_its_time_to_live_reads_that_it_has_lost(me, cluster, db):
     client = me.connect()
     holder = client.hold(me.name, ttl=3, freeze=True)
@@ -62,7 +62,7 @@ def test_a_holder_that_was_paused_beyond_its_time_to_live_reads_that_it_has_lost
     holder.fails("LockLost")
 
 
-@scenario(rule=14, **dict.fromkeys(["python", "cli", "typescript", "swift"], "a client does not change its event loop"))
+@scenario(rule="Exclusion", **dict.fromkeys(["python", "cli", "typescript", "swift"], "a client does not change its event loop"))
 def test_a_release_on_another_event_loop_works_or_raises(me, cluster, db):
     try:
         me.connect().call("release_on_next_loop", name=me.name)
@@ -72,7 +72,7 @@ def test_a_release_on_another_event_loop_works_or_raises(me, cluster, db):
         assert db.count(f"{me.name}/") == 0
 
 
-@scenario(rule=14)
+@scenario(rule="Exclusion")
 def test_a_block_whose_release_no_member_confirms_ends_with_the_loss(me, cluster, db):
     client = me.connect(timeout=3)
     holder = client.hold(me.name, ttl=600)
@@ -81,7 +81,7 @@ def test_a_block_whose_release_no_member_confirms_ends_with_the_loss(me, cluster
     holder.fails("LockLost")
 
 
-@scenario(rule=15)
+@scenario(rule="Failover")
 def test_a_new_connection_uses_the_renewed_certificate_or_else_the_last_usable_one(me, cluster):
     with SecureCluster(members=1) as secure:
         certificates = secure.certificates
@@ -110,7 +110,7 @@ def test_a_new_connection_uses_the_renewed_certificate_or_else_the_last_usable_o
         sees_a_write_after_a_restart("with the second")
 
 
-@scenario(rule=16)
+@scenario(rule="Failover")
 def test_a_member_is_reached_by_its_ipv6_address_or_by_a_name_that_it_does_not_know(me, cluster):
     port = free_address().split(":")[1]
     member = Daemon(cluster, f"six-{me.name}", endpoint=f"[::1]:{port}").start().wait_until_ready()
@@ -121,13 +121,13 @@ def test_a_member_is_reached_by_its_ipv6_address_or_by_a_name_that_it_does_not_k
     assert me.connect(endpoints=[f"store.test:{port}"]).call("get", key="k") is None
 
 
-@scenario(rule=17, swift=COMPILED)
+@scenario(rule="Mistakes", swift=COMPILED)
 def test_an_unknown_option_is_refused_before_anything_is_written(me, cluster, db):
     me.connect().start("misplace", key=me.name).fails("Error", "Refused")
     assert db.get(me.name) is None
 
 
-@scenario(rule=18)
+@scenario(rule="Mistakes")
 def test_a_token_or_key_that_cannot_work_fails_at_once_and_stays_secret(me, cluster):
     pem = "-----BEGIN PRIVATE KEY-----\nTOPSECRET\n-----END PRIVATE KEY-----\n"
     with SecureCluster(members=1) as secure:
@@ -138,7 +138,7 @@ def test_a_token_or_key_that_cannot_work_fails_at_once_and_stays_secret(me, clus
 
 
 @pytest.mark.cluster()
-@scenario(rule=2)
+@scenario(rule="Failover")
 def test_a_watch_without_other_calls_leaves_a_silent_follower(me, cluster, db):
     me.together(lambda: cluster.cli("transfer-leadership", "n3"))
     relay = Relay(cluster[0])
@@ -151,7 +151,7 @@ def test_a_watch_without_other_calls_leaves_a_silent_follower(me, cluster, db):
 
 
 @pytest.mark.cluster()
-@scenario(rule=2)
+@scenario(rule="Failover")
 def test_a_waiter_keeps_its_place_when_its_connection_breaks_or_its_member_freezes(me, cluster):
     me.together(lambda: cluster.cli("transfer-leadership", "n3"))
     db = cluster.enter_context(sw.Client(cluster[2].endpoint))
@@ -171,7 +171,7 @@ def test_a_waiter_keeps_its_place_when_its_connection_breaks_or_its_member_freez
         waiter.release()
 
 
-@scenario(rule=5, cli="it exits with 2, so an operator can remove a waiter")
+@scenario(rule="Cleanup", cli="it exits with 2, so an operator can remove a waiter")
 def test_a_waiter_whose_key_is_deleted_queues_again_with_a_new_lease(me, cluster, db):
     with db.lock(me.name):
         waiter = me.connect().start("lock", name=me.name, ttl=600)
@@ -184,27 +184,26 @@ def test_a_waiter_whose_key_is_deleted_queues_again_with_a_new_lease(me, cluster
         db.set("orphan", "", lease=old.lease)
 
 
-@scenario(rule=7)
+@scenario(rule="Mistakes")
 def test_a_waiter_names_the_key_of_a_nested_lock(me, cluster, db):
     client = me.connect()
     with db.lock(f"{me.name}/b") as nested:
         key = nested.key.decode()
         waiter = client.start("lock", name=me.name, ttl=10)
         eventually(lambda: key in client.process.log(), "a warning names the key")
-        if me.name != "swift":
-            assert key in client.start("lock", name=me.name, ttl=10, wait=0).fails("LockTimeout")
+        assert key in client.start("lock", name=me.name, ttl=10, wait=0).fails("LockTimeout")
         assert waiter.is_silent
     waiter.until(event="held")
 
 
-@scenario(rule=5, swift="a lock has no timeout")
+@scenario(rule="Cleanup")
 def test_a_wait_of_zero_takes_a_free_lock_over_a_slow_link(me, cluster, db):
     relay = Relay(cluster[0])
     relay.delay = 0.05
     me.connect(relay).hold(me.name, wait=0).release()
 
 
-@scenario(rule=19, cli="it has no views", swift="`follow` has no callback")
+@scenario(rule="Freshness", **NO_VIEWS)
 def test_a_slow_callback_does_not_freeze_its_view(me, cluster, db):
     key = f"{me.name}/flag"
     db.set(key, "first")
@@ -218,7 +217,7 @@ def test_a_slow_callback_does_not_freeze_its_view(me, cluster, db):
         time.sleep(0.2)
 
 
-@scenario(rule=20)
+@scenario(rule="Exclusion")
 def test_the_id_of_a_lease_survives_a_double(me, cluster, db):
     client = me.connect()
     for _ in range(5):

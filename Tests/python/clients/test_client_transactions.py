@@ -45,7 +45,7 @@ def test_keys_that_enter_or_leave_a_range_make_the_function_run_again(me, cluste
     assert sum(leaver.result() for leaver in leavers) == 7 and db.count(prefix) == 3
 
 
-@scenario(rule=1, **NO_FUNCTIONS)
+@scenario(rule="Outcomes", **NO_FUNCTIONS)
 def test_a_commit_of_unknown_outcome_does_not_run_the_function_again(me, cluster, db):
     relay, key = Relay(cluster[0]), f"{me.name}/only in the commit"
     relay.lose_responses_to(key)
@@ -56,7 +56,7 @@ def test_a_commit_of_unknown_outcome_does_not_run_the_function_again(me, cluster
 
 
 @pytest.mark.cluster(failover=True)
-@scenario(rule=1)
+@scenario(rule="Outcomes")
 def test_a_counter_is_exact_through_the_loss_of_the_leader(me, cluster, db):
     me.together(lambda: cluster.cli("transfer-leadership", "n1"))
     client = me.connect()
@@ -75,7 +75,7 @@ def test_a_counter_is_exact_through_the_loss_of_the_leader(me, cluster, db):
     assert all_sums == [*range(1, int(db.get("hits")) + 1)]
 
 
-@scenario(rule=1)
+@scenario(rule="Outcomes")
 def test_an_increment_whose_response_is_lost_applies_once_and_returns_its_sum(me, cluster, db):
     key = f"hits-of-{me.name}"
     relay = Relay(cluster[0]).lose_responses_to(key, times=1)
@@ -97,7 +97,7 @@ def test_a_counter_gets_its_expiry_only_when_it_is_created(me, cluster, db, in_t
     assert lease and [(entry.value, entry.lease) for entry in db.range(f"{me.name}/")] == [(b"-2", lease), (b"41", 0)]
 
 
-@scenario(rule=9)
+@scenario(rule="Mistakes")
 def test_a_value_that_is_no_counter_or_an_overflow_is_refused_and_changes_nothing(me, cluster, db):
     client = me.connect(timeout=test_client_rules.FOREVER)
     key = f"hits-of-{me.name}"

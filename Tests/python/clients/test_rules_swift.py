@@ -3,6 +3,9 @@
 import subprocess
 
 import pytest
+import test_client_everyday
+import test_client_pressure
+import test_client_programs
 import test_client_rules
 import test_client_safety
 import test_client_transactions
@@ -10,10 +13,12 @@ from client_drivers import scenarios_for
 from rig import ROOT
 
 # The time limit leaves out the fixtures, because the first build takes minutes.
-pytestmark = [pytest.mark.suite(slow=True, heavy=True, seconds=600), pytest.mark.cluster(members=1),
+pytestmark = [pytest.mark.suite(slow=True, heavy=True, seconds=700), pytest.mark.cluster(members=1),
               pytest.mark.timeout(300, func_only=True)]
 db = test_client_rules.db
+suspend = test_client_programs.suspend
 globals().update(scenarios_for("swift", test_client_rules, test_client_safety, test_client_transactions))
+globals().update(scenarios_for("swift", test_client_programs, test_client_pressure, test_client_everyday))
 
 
 @pytest.fixture(scope="module")

@@ -3,15 +3,19 @@
 import subprocess
 
 import pytest
+import test_client_everyday
+import test_client_programs
 import test_client_rules
 import test_client_safety
 import test_client_transactions
 from client_drivers import scenarios_for
 from rig import ROOT
 
-pytestmark = [pytest.mark.suite(seconds=200, needs=("tsc",), setup=("typescript",)), pytest.mark.cluster(members=1)]
+pytestmark = [pytest.mark.suite(seconds=220, needs=("tsc",), setup=("typescript",)), pytest.mark.cluster(members=1)]
 db = test_client_rules.db
+suspend = test_client_programs.suspend
 globals().update(scenarios_for("typescript", test_client_rules, test_client_safety, test_client_transactions))
+globals().update(scenarios_for("typescript", test_client_programs, test_client_everyday))
 
 
 @pytest.fixture(scope="module")

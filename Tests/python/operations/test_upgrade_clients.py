@@ -86,7 +86,7 @@ def old_contenders(cluster):
     cluster.run("git", "-C", ROOT, "archive", "-o", archive, OLD_COMMIT, "swiftwater-python/src", status=0)
     shutil.unpack_archive(archive, cluster.directory / "old")
     release = {"PYTHONPATH": cluster.directory / "old/swiftwater-python/src", "SWIFTWATER_PROGRAM": OLD / "swiftwater"}
-    return [DriverContender(Driver(cluster, name, cluster.endpoints, release=release)) for name in ("python", "cli")]
+    return [DriverContender(Driver(cluster, name, cluster.endpoints, env=release)) for name in ("python", "cli")]
 
 
 def test_one_lock_has_one_holder_and_keeps_the_order_of_arrival_among_all_kinds_of_client(cluster, clients):
