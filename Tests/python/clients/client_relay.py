@@ -31,13 +31,14 @@ class Relay:
         self.is_silent = False
         # A connection that has carried a request with these bytes loses all responses. It happens this many times.
         self.deafening, self.times = b"", 0
+        self.resets = False
         # One connection is reset after this many bytes of responses.
         self.cut_after = math.inf
         # A request with these bytes waits for `deliver_late`, and its client's connection is reset.
         self.detaining, self.detained = None, []
         # Called with each piece of a request before it is passed on.
         self.on_request = lambda data: None
-        self.clients, self.forgotten = [], []
+        self.clients = []
         # All that each connection has carried to its member.
         self.sent = []
         host, port = self.endpoint.split(":")
@@ -53,9 +54,10 @@ class Relay:
             with contextlib.suppress(OSError):
                 client.shutdown(socket.SHUT_RDWR)
 
-    def forget_connections(self):
-        """As a gateway does with idle ones: nobody is told, and a client's next bytes are answered with a reset."""
-        self.forgotten = list(self.clients)
+    def reset_after(self, text):
+        """The next request with this text arrives, and its connection is reset in place of a response."""
+        self.lose_responses_to(text, times=1)
+        self.resets = True
 
     def deliver_late(self):
         for server, data in self.detained:
@@ -85,11 +87,9 @@ class Relay:
         with contextlib.suppress(OSError):
             while data := source.recv(16384):
                 time.sleep(self.delay + len(data) / self.rate)
-                if source in self.forgotten:
-                    source.shutdown(socket.SHUT_RDWR)
-                elif not self.is_silent and target not in self.forgotten:
+                if not self.is_silent:
                     yield data
-        if not self.is_silent and target not in self.forgotten:
+        if not self.is_silent:
             target.shutdown(socket.SHUT_RDWR)
 
     def pass_requests(self, client, server, is_deaf):
@@ -122,3 +122,5 @@ class Relay:
                     client.shutdown(socket.SHUT_RDWR)
                 if not is_deaf.is_set():
                     client.sendall(data)
+                elif self.resets:
+                    client.shutdown(socket.SHUT_RDWR)

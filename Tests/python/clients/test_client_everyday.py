@@ -185,8 +185,7 @@ def test_a_free_lock_and_its_release_take_two_entries_even_if_a_response_is_lost
     for _ in range(5):
         client.hold("door").release()
     assert member.status().last_log_index - before == 10
-    relay.on_request = lambda data: relay.times and b"door" in data and relay.break_connections()
-    relay.lose_responses_to("door", times=1)
+    relay.reset_after("door")
     holder = client.hold("door", ttl=600)
     assert relay.times == 0 and len(leases(member)) == 1
     holder.release()

@@ -101,13 +101,13 @@ def test_a_holder_that_wakes_from_a_suspend_reads_at_once_that_it_has_lost(me, c
 
 
 @scenario(rule="Outcomes", cli="each command has a session of its own; test_client_shell.py checks the shell")
-def test_the_first_write_after_a_long_sleep_succeeds_although_session_and_connection_are_gone(me, cluster, suspend):
+def test_the_first_write_after_a_long_sleep_succeeds_although_its_session_and_a_response_are_lost(me, cluster, suspend):
     relay = Relay(cluster[0])
     client = me.connect(relay, env=suspend.env)
     assert client.call("increment", key=me.name) == 1
-    relay.forget_connections()
     me.together(lambda: (wipe(cluster), suspend.lasted(31 * 60)))
-    assert client.call("increment", key=me.name) == 1
+    relay.reset_after(me.name)
+    assert client.call("increment", key=me.name) == 1 and relay.times == 0
 
 
 @scenario(rule="Outcomes", **NO_PROGRAM)
@@ -184,7 +184,7 @@ def test_fake_timers_stop_no_call_retry_or_deadline(me, cluster):
     relay = Relay(cluster[0])
     client = me.connect(relay, fake_timers=True)
     assert sorted(client.burst({"op": "increment", "key": me.name}, times=3)) == [1, 2, 3]
-    relay.forget_connections()
+    relay.reset_after(me.name)
     assert client.burst({"op": "get", "key": me.name}, times=3) == ["3"] * 3
     client.hold(me.name).release()
     holder = client.hold(me.name, ttl=1)

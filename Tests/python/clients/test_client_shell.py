@@ -29,11 +29,11 @@ def start_shell(cluster, *through, timeout="30s", env=None):
 def test_the_first_write_after_a_long_sleep_succeeds(cluster, suspend):
     relay = Relay(cluster[0])
     ask = start_shell(cluster, relay, env=suspend.env)
-    assert ask("increment k").get("value") == 1
-    relay.forget_connections()
+    assert ask("increment visits").get("value") == 1
     wipe(cluster)
+    relay.reset_after("visits")
     suspend.lasted(31 * 60)
-    assert ask("increment k").get("value") == 1
+    assert ask("increment visits").get("value") == 1 and relay.times == 0
 
 
 @pytest.mark.parametrize("line", ["get k", "lease keep-alive --once 1", "set k v"])
