@@ -84,6 +84,7 @@ import functools
 import inspect
 import itertools
 import json
+import os
 import queue
 import subprocess
 import sys
@@ -106,6 +107,21 @@ COMMANDS = {
     "typescript": ["node", ROOT / "Tests/typescript/driver.mjs"],
     "swift": [ROOT / ".build-library/debug/Driver"],
 }
+BUILDS = {"typescript": [ROOT / "scripts/typescript", "build"], "swift": [ROOT / "scripts/test-library", "driver"]}
+
+
+def built(default):
+    """The clients that SWIFTWATER_CLIENTS names, or else these, once their drivers can run."""
+    names = os.environ.get("SWIFTWATER_CLIENTS", default).split(",")
+    for name in names:
+        build(name)
+    return names
+
+
+@functools.cache
+def build(name):
+    if name in BUILDS:
+        subprocess.run(BUILDS[name], check=True)
 
 
 class Failed(Exception):

@@ -1,31 +1,27 @@
 """Faults that come from the program, and take long to show. test_rules_swift.py runs these for the Swift library."""
 
 import os
-import subprocess
 import time
 
 import pytest
 import test_client_rules
-from client_drivers import Failed, scenario
+from client_drivers import Failed, built, scenario
 from client_relay import Relay
 from expect import eventually
 from members import Cluster
-from rig import ROOT
 from test_client_programs import NO_PROGRAM, leases
 from test_client_rules import FOREVER, outlast_a_lease, sw, wait_for_queue
 from wrong_clock import WrongClock
 
-pytestmark = [pytest.mark.suite(seconds=90, slow=True, needs=("tsc",), setup=("typescript",)), pytest.mark.cluster(members=1)]
+pytestmark = [pytest.mark.suite(seconds=90, slow=True, heavy=True, needs=("tsc",), setup=("typescript",)),
+              pytest.mark.cluster(members=1)]
 db = test_client_rules.db
 ONE_THREAD = dict.fromkeys(["asyncio", "typescript"], "a block that computes stops the only event loop")
 
 
 @pytest.fixture(scope="module")
 def clients():
-    names = os.environ.get("SWIFTWATER_CLIENTS", "python,asyncio,cli,typescript").split(",")
-    if "typescript" in names:
-        subprocess.run([ROOT / "scripts/typescript", "build"], check=True)
-    return names
+    return built("python,asyncio,cli,typescript")
 
 
 @scenario(rule="Exclusion")

@@ -1,7 +1,5 @@
 """The shared scenarios, for the Swift library."""
 
-import subprocess
-
 import pytest
 import test_client_everyday
 import test_client_pressure
@@ -9,8 +7,7 @@ import test_client_programs
 import test_client_rules
 import test_client_safety
 import test_client_transactions
-from client_drivers import scenarios_for
-from rig import ROOT
+from client_drivers import build, scenarios_for
 
 # The time limit leaves out the fixtures, because the first build takes minutes.
 pytestmark = [pytest.mark.suite(slow=True, heavy=True, seconds=700), pytest.mark.cluster(members=1),
@@ -24,5 +21,5 @@ globals().update(scenarios_for("swift", test_client_programs, test_client_pressu
 @pytest.fixture(scope="module")
 def clients():
     """The `library` phase shares this build, and starts after all suites have ended."""
-    subprocess.run([ROOT / "scripts/test-library", "driver"], check=True)
+    build("swift")
     return ["swift"]

@@ -1,15 +1,12 @@
 """The shared scenarios, for the TypeScript package."""
 
-import subprocess
-
 import pytest
 import test_client_everyday
 import test_client_programs
 import test_client_rules
 import test_client_safety
 import test_client_transactions
-from client_drivers import scenarios_for
-from rig import ROOT
+from client_drivers import build, scenarios_for
 
 pytestmark = [pytest.mark.suite(seconds=220, needs=("tsc",), setup=("typescript",)), pytest.mark.cluster(members=1)]
 db = test_client_rules.db
@@ -20,5 +17,5 @@ globals().update(scenarios_for("typescript", test_client_programs, test_client_e
 
 @pytest.fixture(scope="module")
 def clients():
-    subprocess.run([ROOT / "scripts/typescript", "build"], check=True)
+    build("typescript")
     return ["typescript"]

@@ -1,4 +1,4 @@
-"""Clients of this version and of the previous release share a cluster of both. scripts/upgrade-test runs this.
+"""Clients of this version and of the previous release share a lock through an upgrade. scripts/upgrade-test runs this.
 
 SWIFTWATER_CLIENTS chooses the new clients, as for the shared scenarios.
 """
@@ -7,24 +7,36 @@ import os
 import shutil
 import signal
 from collections import deque
+from itertools import chain, zip_longest
 from pathlib import Path
 
 import pytest
-import test_client_rules
-from client_drivers import Driver
+from client_drivers import COMMANDS, Driver, built
 from etcd_rig import ETCD_BIN
 from expect import eventually
 from members import Cluster
 from rig import ROOT
 from test_client_rules import sw, wait_for_queue
+from work import total
 
 OLD = Path(os.environ.get("SWIFTWATER_OLD_BIN_DIR", "/nonexistent")).resolve()
 OLD_COMMIT = "074259da"
 # No lease expires during the test, so a contender that loses its place is at fault.
 TTL = 600
-pytestmark = [pytest.mark.suite(seconds=120, slow=True, stage="upgrade"),
+pytestmark = [pytest.mark.suite(seconds=120, slow=True, stage="upgrade", needs=("tsc",), setup=("typescript",)),
+              pytest.mark.timeout(300, func_only=True),
               pytest.mark.skipif(not OLD.exists(), reason="needs the previous release: run scripts/upgrade-test")]
-clients = test_client_rules.clients
+
+
+@pytest.fixture(scope="module")
+def clients():
+    return built("python,asyncio,typescript,swift,cli")
+
+
+def upgrade(member):
+    member.stop()
+    member.binaries = member.rig.binaries
+    member.start().wait_until_ready()
 
 
 @pytest.fixture
@@ -35,9 +47,7 @@ def cluster():
         member.binaries = OLD
     with cluster:
         for member in cluster.members[:2]:
-            member.stop()
-            member.binaries = cluster.binaries
-            member.start().wait_until_ready()
+            upgrade(member)
         yield cluster
 
 
@@ -82,45 +92,80 @@ class EtcdctlContender:
 
 
 def old_contenders(cluster):
-    archive = cluster.directory / "old.tar"
-    cluster.run("git", "-C", ROOT, "archive", "-o", archive, OLD_COMMIT, "swiftwater-python/src", status=0)
-    shutil.unpack_archive(archive, cluster.directory / "old")
-    release = {"PYTHONPATH": cluster.directory / "old/swiftwater-python/src", "SWIFTWATER_PROGRAM": OLD / "swiftwater"}
-    return [DriverContender(Driver(cluster, name, cluster.endpoints, env=release)) for name in ("python", "cli")]
+    """That release's own drivers. Its Swift library is left out, because building it takes as long as this whole stage."""
+    archive, old = cluster.directory / "old.tar", cluster.directory / "old"
+    paths = "swiftwater-python/src", "swiftwater-typescript", "Tests/python/clients", "Tests/typescript/driver.mjs"
+    cluster.run("git", "-C", ROOT, "archive", "-o", archive, OLD_COMMIT, *paths, status=0)
+    shutil.unpack_archive(archive, old)
+    cluster.run(ROOT / "scripts/typescript", "tsc", cwd=old / "swiftwater-typescript", status=0)
+    env = {"PYTHONPATH": old / "swiftwater-python/src", "SWIFTWATER_PROGRAM": OLD / "swiftwater"}
+    programs = [(name, [command[0], old / command[1].relative_to(ROOT)]) for name, command in COMMANDS.items() if name != "swift"]
+    return [DriverContender(Driver(cluster, f"old-{name}", cluster.endpoints, env=env, program=program)) for name, program in programs]
+
+
+class Queue:
+    """The contenders for one lock, in their order of arrival."""
+
+    def __init__(self, cluster):
+        self.db = cluster.enter_context(sw.Client(cluster.endpoints, timeout=60))
+        self.places = deque()
+
+    def stored_keys(self):
+        return [entry.key.decode() for entry in sorted(self.db.range("door/"), key=lambda entry: entry.created)]
+
+    def join(self, *contenders):
+        for contender in contenders:
+            contender.arrive()
+            wait_for_queue(self.db, "door", len(self.places) + 1)
+            self.places.append((contender, self.stored_keys()[-1]))
+
+    def take_turns(self, *faults):
+        """Each contender holds the lock once, and then joins the queue again. The first holders each meet one of the faults."""
+        for _, fault in zip_longest(range(len(self.places)), faults):
+            holder, key = self.places[0]
+            assert holder.key() == key
+            if fault:
+                fault()
+            assert self.stored_keys() == [key for _, key in self.places]
+            self.places.popleft()
+            assert not any(waiter.has_spoken() for waiter, _ in self.places), "the lock has two holders"
+            holder.release()
+            self.join(holder)
 
 
 def test_one_lock_has_one_holder_and_keeps_the_order_of_arrival_among_all_kinds_of_client(cluster, clients):
-    db = cluster.enter_context(sw.Client(cluster.endpoints, timeout=60))
-    new = [DriverContender(Driver(cluster, name, cluster.endpoints)) for name in clients]
-    contenders = [new[0], *old_contenders(cluster), *new[1:], EtcdctlContender(cluster)]
-    queue = deque()
+    def new_contenders():
+        return [DriverContender(Driver(cluster, name, cluster.endpoints)) for name in clients]
 
-    def arrive(contender):
-        contender.arrive()
-        wait_for_queue(db, "door", len(queue) + 1)
-        queue.append((contender, max(db.range("door/"), key=lambda entry: entry.created).key.decode()))
+    def restart():
+        cluster.kill()
+        cluster.start()
 
-    def take_turns(fault_while_held):
-        """Each contender holds the lock once, and then joins the queue again."""
-        for _ in contenders:
-            holder, key = queue[0]
-            assert holder.key() == key
-            fault_while_held()
-            assert [entry.key.decode() for entry in sorted(db.range("door/"), key=lambda entry: entry.created)] == [key for _, key in queue]
-            queue.popleft()
-            assert not any(waiter.has_spoken() for waiter, _ in queue), "the lock has two holders"
-            holder.release()
-            arrive(holder)
+    def finalize():
+        eventually(lambda: cluster.try_cli("upgrade", "finalize").returncode == 0, "the upgrade is finalized")
+        for member in cluster.members:
+            member.wait_until_founded()
 
-    def freeze_the_leader_once():
-        if not frozen:
-            frozen.append(cluster.leader())
-            frozen[0].pause()
+    def contend_calls():
+        series = r'swiftwater_request_duration_seconds_count{code="OK",method="[^"]*/(?i:contend)"}'
+        return sum(total(member, series) for member in cluster.members)
 
+    queue = Queue(cluster)
     cluster.cli("transfer-leadership", "n1")
-    frozen = []
-    for contender in contenders:
-        arrive(contender)
-    take_turns(freeze_the_leader_once)
-    frozen[0].resume()
-    take_turns(lambda: (cluster.kill(), cluster.start()))
+    pairs = zip_longest(new_contenders(), [*old_contenders(cluster), EtcdctlContender(cluster)])
+    queue.join(*filter(None, chain.from_iterable(pairs)))
+    queue.take_turns(cluster[0].pause)
+    cluster[0].resume()
+    queue.take_turns(*[restart] * len(queue.places))
+
+    # These have only met the member of the previous release, which does not know the new call.
+    queue.join(*(DriverContender(Driver(cluster, name, [cluster[2].endpoint])) for name in clients))
+    queue.take_turns()
+    queue.take_turns(lambda: upgrade(cluster[2]))
+    assert contend_calls() == 0
+    queue.take_turns(finalize)
+    # A client that has just been refused the new call does not try it again at once.
+    queue.join(*new_contenders())
+    assert contend_calls() >= len(set(clients) - {"cli"})
+    queue.take_turns()
+    queue.take_turns(restart)
