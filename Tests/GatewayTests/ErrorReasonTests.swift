@@ -177,7 +177,7 @@ struct ErrorReasonTests {
             requestTooLarge tooManyOperations anonymous unknownCaller denied wrongPassword authIsOff noRootUser noRootRole needsRoot \
             emptyUser userExists userMissing emptyRole roleExists roleMissing roleNotGranted emptyRange permissionNotGranted \
             memberMissing peerURLTaken notLearner learnerBehind tooManyLearners tooFewStarted tooFewConnected \
-            notFinalized notCounter counterOutOfBounds
+            notFinalized notCounter counterOutOfBounds sharedLease
             """
         #expect(released.split(separator: " ").filter { ErrorReason(rawValue: String($0)) == nil } == [])
     }

@@ -236,6 +236,23 @@ struct LeaseTests {
         #expect(cluster.keepAlive(7, at: leader.number) == 60_000)
     }
 
+    @Test("a lease whose ID a lock takes again as it expires keeps its new time")
+    func namedAgain() throws {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.readyLeader()
+        func ask(_ operation: Operation) -> RequestID {
+            cluster.ask(leader.number, .write(Command.single(operation).encode(), session: 0, sequence: 0))
+        }
+        func take(_ ttlMs: UInt64) -> RequestID { ask(.setLeased(key: "job/7", value: .data(""), lease: .named(id: 7, ttlMs: ttlMs))) }
+        #expect(cluster.answer(to: take(2_000), at: leader.number)?.outcome?.result == .single(.set))
+        cluster.delay = { _ in .milliseconds(50) }
+        cluster.run(for: .milliseconds(1_950))
+        _ = ask(.delete(key: "job/7"))
+        _ = take(60_000)
+        cluster.run(for: .seconds(1))
+        #expect(cluster.keepAlive(7, at: leader.number) == 60_000)
+    }
+
     @Test(
         "leases come due in no other order than that of their times, however often they were kept alive",
         arguments: 1...5 as ClosedRange<UInt64>)

@@ -32,6 +32,8 @@ struct FuzzTests {
         attempt(codec.decodeGatherResponse)
         attempt(codec.decodeProgress)
         attempt(codec.decodeLock)
+        attempt(codec.decodeContend)
+        attempt(codec.decodeExpiry)
         attempt(codec.decodeRange)
         attempt(codec.decodeRangeResponse)
         attempt(codec.decodeKeysResponse)

@@ -41,7 +41,7 @@ extension Random {
                 try decoding($0, codec.decodeKeepAliveResponse) == lease
             }
         case 4:
-            return Sample("LeaseRevokeRequest", codec.encodeRevoke(id), ["id": json(id)]) { try decoding($0, codec.decodeRevoke) == id }
+            return Sample("LeaseRevokeRequest", codec.encodeRevoke(id), ["id": json(id)]) { try decoding($0, codec.decodeRevoke).id == id }
         case 5:
             return Sample("LeaseRevokeResponse", codec.encodeRevokeResponse(revision: left), ["revision": json(left)]) {
                 try decoding($0, codec.decodeRevokeResponse) == left
@@ -63,8 +63,8 @@ extension Random {
                 try decoding($0, codec.decodeLeaseList) == request
             }
         case 9:
-            let request = Wire.LockRequest(key(), lease: id, value: value())
-            let fields: [String: Any] = ["name": json(request.name), "lease": json(id), "value": json(request.value)]
+            let request = Wire.LockRequest(key(), lease: id, value: value(), token: left)
+            let fields: [String: Any] = ["name": json(request.name), "lease": json(id), "value": json(request.value), "token": json(left)]
             return Sample("LockRequest", codec.encode(request), fields) { try decoding($0, codec.decodeLock) == request }
         case 10: return lockResponse(codec)
         default:

@@ -65,6 +65,8 @@ struct Routes {
         add("POST", "/v1/lease/keep-alive", LeasesAPI.keepAlive)
         add("POST", "/v1/lease/revoke", within: GatewayLimits.bulkPatience, LeasesAPI.revoke)
         add("POST", "/v1/lease/time-to-live", LeasesAPI.timeToLive)
+        add("POST", "/v1/lease/expiry", LeasesAPI.expiry)
+        add("POST", "/v1/lease/contend", LeasesAPI.contend)
         add("POST", "/v1/lease/list", LeasesAPI.list)
         add("POST", "/v1/lease/lock", within: nil, LeasesAPI.lock)
     }

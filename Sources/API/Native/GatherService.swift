@@ -26,7 +26,7 @@ enum GatherService {
                     gathering.skip()
                     continue
                 }
-                gathering.add(name, bytes: request.message.count) { call in
+                gathering.add(name, bytes: request.message.count, traceparent: request.traceparent) { call in
                     request.message.withSpan { span in
                         do throws(Wire.DecodeFailure) { try handle(call, span) } catch { call.fail(error) }
                     }

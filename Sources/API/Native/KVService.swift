@@ -42,6 +42,11 @@ enum KVService {
     }
 
     private static func read(_ call: Call, _ request: Wire.ReadRequest) {
+        guard request.wantsValue else {
+            return call.store.readWithoutValue(call, request.operation, request.consistency.freshness) {
+                call.reply(call.codec.encode($0, revision: 0, header: $1?.header))
+            }
+        }
         call.store.read(call, .single(request.operation), request.consistency.freshness) { reply(to: call, $0, age: $1) }
     }
 

@@ -29,8 +29,15 @@ public enum NativeServices {
             }
         }
         methods.unary(Wire.Path.leaseRevoke) { call, message throws(Wire.DecodeFailure) in
-            let id = try call.codec.decodeRevoke(message)
-            call.store.leases.revoke(call, id) { call.reply(call.codec.encodeRevokeResponse(revision: $0)) }
+            let (id, abandoned) = try call.codec.decodeRevoke(message)
+            call.store.locks.withdraw(call, lease: id, abandoned: abandoned) { call.reply(call.codec.encodeRevokeResponse(revision: $0)) }
+        }
+        methods.unary(Wire.Path.leaseExpiry) { call, message throws(Wire.DecodeFailure) in
+            let (key, renews) = try call.codec.decodeExpiry(message)
+            call.store.leases.expiry(call, of: key, renews: renews) { call.reply(call.codec.encodeExpiryResponse($0)) }
+        }
+        methods.unary(Wire.Path.leaseContend) { call, message throws(Wire.DecodeFailure) in
+            call.store.locks.contend(call, try call.codec.decodeContend(message)) { call.reply(call.codec.encode($0)) }
         }
         methods.unary(Wire.Path.leaseTimeToLive) { call, message throws(Wire.DecodeFailure) in
             call.store.leases.report(call, try call.codec.decodeLeaseQuery(message)) { call.reply(call.codec.encode($0)) }

@@ -26,6 +26,8 @@ public enum ErrorReason: String, Sendable, CaseIterable {
     /// The request needs `swiftwater upgrade finalize`.
     case notFinalized
     case notCounter, counterOutOfBounds
+    /// A key's expiry cannot be renewed, because its lease is not its own.
+    case sharedLease
 
     // See `AuthRefusal`.
     case anonymous, unknownCaller, denied, wrongPassword, authIsOff, noRootUser, noRootRole, needsRoot

@@ -64,10 +64,12 @@ public struct FeatureLevel: Number {
     public static let counters: FeatureLevel = 22
     /// The log may hold a compare-and-put as a delta.
     public static let deltas = counters
+    /// A set may grant a lease with a chosen ID, or keep the lease of a key that may be missing.
+    public static let namedLeases: FeatureLevel = 23
     /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
     public static let lastAutomatic = allowances
     /// What this program can.
-    public static let newest = counters
+    public static let newest = namedLeases
 }
 
 extension Entry {
@@ -95,6 +97,7 @@ extension Entry {
         case (.leaseCheckpoint, ...1): .leaseCheckpoints
         case (.command, 7), (.command, 8): .counters
         case (.command, 9): .deltas
+        case (.command, 10), (.command, 11): .namedLeases
         default: nil
         }
     }

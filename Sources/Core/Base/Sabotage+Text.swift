@@ -79,6 +79,7 @@ extension Sabotage {
         case .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: 48
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: 48
         case .noReservedShare, .lockWithoutKey, .lockSkipsQueue, .lockOrderedByWrite, .lockWaiterForgotten, .lockIndexOutdated: 49
+        case .lateContenderQueues: 49
         }
     }
 
@@ -171,6 +172,7 @@ extension Sabotage {
         case .grownProbeUnanswered: "a follower whose disk hangs answers no probe while the log grows"
         case .slowFollowerStarved: "a follower gets no committed entries while its slow disk writes"
         case .writersWaitForLink: "a distant follower gets no new entries until it has acknowledged the earlier ones"
+        case .lateContenderQueues: "a late attempt to take a lock joins the queue after its client has left"
         case .lockSkipsQueue: "a new contender takes the lock without reading a queue that is not empty"
         case .wrongMemberKept: "a connection that has reached the wrong member stays open, so the name is never resolved again"
         case .lossyLinkIgnored: "a leader stays although its followers' large writes do not reach it"
@@ -395,7 +397,7 @@ extension Sabotage {
         case .slowReaderKept, .stalledReaderSpared, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
         case .snapshotOutrun, .sharingNotInSnapshot, .heartbeatUnanswered: "Swiftwater itself"
         case .deltaBaseBeyondVersion, .deltaBaseNotApplied: "Swiftwater itself"
-        case .quotasNotInSnapshot, .quotaOnlyBeforeLog, .lockIndexOutdated: "Swiftwater itself"
+        case .quotasNotInSnapshot, .quotaOnlyBeforeLog, .lockIndexOutdated, .lateContenderQueues: "Swiftwater itself"
         case .noReservedShare, .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: "Swiftwater itself"
         }
     }

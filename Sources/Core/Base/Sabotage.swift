@@ -207,6 +207,7 @@
     case slowFollowerStarved = "slow-follower-starved"
     case writersWaitForLink = "writers-wait-for-link"
     case lockSkipsQueue = "lock-skips-queue"
+    case lateContenderQueues = "late-contender-queues"
     case grownProbeUnanswered = "grown-probe-unanswered"
     case slowLeaderStays = "slow-leader-stays"
     case refusedWriteSkipped = "refused-write-skipped"

@@ -20,6 +20,7 @@ extension Replica {
     /// Whether the lease has ended and keys of it are left.
     public func isEnding(lease id: UInt64) -> Bool { core.keyspace.timeToLive(of: id) == 0 }
     public func hasLease(_ id: UInt64) -> Bool { core.keyspace.timeToLive(of: id) != nil }
+    public func isShared(lease id: UInt64) -> Bool { core.keyspace.isShared(lease: id) }
     public func isLeased(_ key: Bytes) -> Bool { core.keyspace.isLeased(key) }
     public func entry(of key: Bytes) -> KeyEntry? { core.keyspace.entry(of: key) }
     public func keys(ofSmallLease id: UInt64) -> [Bytes]? { core.keyspace.keys(ofSmallLease: id) }

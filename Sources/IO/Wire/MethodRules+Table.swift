@@ -32,7 +32,8 @@ extension MethodRules {
             row(kv, ["Gather"], .user, .exempt, hold: .never, for: .clients),
             row(kv, ["Compact"], .administer, .exempt, hold: .never, for: .clients),
             row(lease, ["KeepAlive"], .user, .exempt, hold: .never, for: .clients),
-            row(lease, ["Grant", "Revoke", "TimeToLive", "List", "Lock"], .data, .counted, hold: .never, for: .clients),
+            row(
+                lease, ["Grant", "Revoke", "TimeToLive", "Expiry", "List", "Lock", "Contend"], .data, .counted, hold: .never, for: .clients),
             row(cluster, ["Status"], .user, .exempt, hold: .never, for: .clients),
             row(cluster, ["OpenSession", "RevisionAt", "Events"], .user, .counted, hold: .never, for: .clients),
             row(cluster, ["Backup", "RequestLog"], .backup, .counted, hold: .never, for: .clients),
@@ -96,7 +97,7 @@ extension MethodRules {
             row(kv, ["gather"], .user, .exempt, hold: .never, for: .clients),
             row(kv, ["compact"], .administer, .exempt, hold: .never, for: .clients),
             row(lease, ["keep-alive"], .user, .exempt, hold: .never, for: .clients),
-            row(lease, ["grant", "revoke", "lock"], .data, .counted, hold: .never, for: .clients),
+            row(lease, ["grant", "revoke", "expiry", "lock", "contend"], .data, .counted, hold: .never, for: .clients),
             row(lease, ["time-to-live", "list"], .data, .counted, hold: .never, for: .readOnlyDashboard),
             row(cluster, ["open-session"], .user, .counted, hold: .never, for: .clients),
             row(

@@ -34,6 +34,8 @@ public enum Wire {
         public static let leaseTimeToLive = "/swiftwater.v1.Lease/TimeToLive"
         public static let leaseList = "/swiftwater.v1.Lease/List"
         public static let leaseLock = "/swiftwater.v1.Lease/Lock"
+        public static let leaseContend = "/swiftwater.v1.Lease/Contend"
+        public static let leaseExpiry = "/swiftwater.v1.Lease/Expiry"
 
         public static let authSignIn = "/swiftwater.v1.Auth/SignIn"
         public static let authSignOut = "/swiftwater.v1.Auth/SignOut"
@@ -85,6 +87,7 @@ public enum Wire {
         public static let all = [
             kvPing, kvGet, kvSet, kvStrlen, kvDelete, kvAppend, kvIncrement, kvKeys, kvRange, kvTransact, kvGather,
             kvWatch, kvProgress, kvCompact, leaseGrant, leaseKeepAlive, leaseRevoke, leaseTimeToLive, leaseList, leaseLock,
+            leaseContend, leaseExpiry,
             mirrorFollow, authSignIn, authSignOut, authDescribe, authChange,
             clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterSetMember, clusterTransferLeadership,
             clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade, clusterRevisionAt,

@@ -19,6 +19,28 @@ extension Store {
         CommandRead(call: call, command: command, freshness: freshness, mayBeLong: mayBeLong, then: then).submit()
     }
 
+    /// Reads all that is known of a key but its value. The handler gets nil for a missing key.
+    func describe(
+        _ call: Call, _ key: Bytes, at revision: UInt64 = 0, _ freshness: Freshness, then: @escaping (KeyEntry?, LocalAge?) -> Void
+    ) {
+        read(call, .single(.range(RangeQuery(.key(key), at: revision, .keysAlone))), freshness) { outcome, age in
+            guard case .single(.range(let page)) = outcome.result else { preconditionFailure("a range gives a page") }
+            then(page.entries.first, age)
+        }
+    }
+
+    /// Runs a get, and leaves out the value.
+    public func readWithoutValue(
+        _ call: Call, _ get: Operation, _ freshness: Freshness, then: @escaping (OperationResult, LocalAge?) -> Void
+    ) {
+        guard let key = get.key else { preconditionFailure("a get has a key") }
+        let revision: UInt64 = if case .past(let revision, _) = get { revision } else { 0 }
+        describe(call, key, at: revision, freshness) { entry, age in
+            guard let entry else { return then(.value(nil, revision: 0), age) }
+            then(.value(nil, revision: entry.modified, created: entry.created, version: entry.version, lease: entry.lease), age)
+        }
+    }
+
     /// Waits until this member has applied every write that was acknowledged before.
     public func presentRevision(_ call: Call, then: @escaping (UInt64) -> Void) { ask(call, .presentRevision) { then($0.revision) } }
 

@@ -38,6 +38,8 @@ public final class Store {
     /// By the prefix of each lock that a call uses.
     var queueIndexes: [Bytes: SharedIndex] = [:]
     /// A transport reports the end of any other call.
+    /// The span of a gathered call with this `traceparent`. Nil if the member exports no traces.
+    var traceContext: ((String) -> TraceContext?)?
     var onGatheredCallEnd: ((GatheredExchange, StatusCode, _ sentBytes: UInt64, Range<Instant>) -> Void)?
     /// Set by `endStreams`. A client may open its stream again at once, so each turn ends those, too.
     private var streamsEnd: Failure?

@@ -53,6 +53,7 @@ public final class Telemetry {
             engine.node.replica.isRoutineWatched = isWatched || events.logsEveryEvent
         }
         tap.onChange(false)
+        if tracer != nil { store.traceContext = { [weak self] in self?.tracer?.context(under: $0) } }
         store.onGatheredCallEnd = { [weak self] in self?.end($0, $1, sent: $2, $3) }
         store.cluster.journal.add(.start, "starts with version \(softwareVersion)\(wasDamaged ? ", after repairing its data" : "")")
         recordMembers()
@@ -144,6 +145,7 @@ public final class Telemetry {
         let duration = time.upperBound - time.lowerBound
         if !server.countCall(of: method, code, duration) { routes[method.utf8String ?? "", default: CallDurations()].note(code, duration) }
         end(exchange.record, sent: sent, from: exchange.peerAddress, code, time)
+        if let context = exchange.trace { tracer?.trace(context, of: method, from: exchange.peerAddress, code, time) }
     }
 
     // MARK: Requests over HTTP

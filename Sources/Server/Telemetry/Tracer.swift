@@ -55,12 +55,19 @@ final class Tracer {
 // Attributes are named by OpenTelemetry's semantic conventions. No span holds a key, a value or an error's message, which may quote them.
 extension Tracer {
     func trace(_ call: ServerCall, _ code: StatusCode, _ time: Range<Instant>) {
-        for context in take(call) {
-            let parts = call.method.description.split(separator: "/").map(String.init)
-            var attributes = zip(["rpc.system", "rpc.service", "rpc.method"], ["grpc"] + parts).map { ($0, TraceSpan.Value.text($1)) }
-            attributes.append(("rpc.grpc.status_code", .number(UInt64(code.rawValue))))
-            export(context, named: parts.joined(separator: "/"), from: call.peerAddress, code, time, attributes)
+        for context in take(call) { trace(context, of: call.method.bytes, from: call.peerAddress, code, time) }
+    }
+
+    /// `path` is that of a gRPC method, or of a gathered call's route.
+    func trace(_ context: TraceContext, of path: Bytes, from peer: String, _ code: StatusCode, _ time: Range<Instant>) {
+        let route = path.utf8String ?? ""
+        let parts = route.split(separator: "/").map(String.init)
+        guard parts.count <= 2 else {
+            return export(context, named: "POST \(route)", from: peer, code, time, [("http.route", .text(route))])
         }
+        var attributes = zip(["rpc.system", "rpc.service", "rpc.method"], ["grpc"] + parts).map { ($0, TraceSpan.Value.text($1)) }
+        attributes.append(("rpc.grpc.status_code", .number(UInt64(code.rawValue))))
+        export(context, named: parts.joined(separator: "/"), from: peer, code, time, attributes)
     }
 
     func trace(_ visit: Visit, _ answered: AnsweredRoute) {

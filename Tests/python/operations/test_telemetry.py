@@ -130,6 +130,19 @@ def test_a_watch_is_no_slow_request(world):
     equal(set(re.findall(r"^swiftwater_(\w+)_duration.*KV/Watch", world.metrics(1), re.M)), {"stream"})
 
 
+def test_each_gathered_call_has_a_span_in_its_own_trace(world):
+    n2 = world.clients[1]
+    writing, reading, posting = Trace(), Trace(), Trace()
+    calls = [{"set": {"key": b"k", "value": n2.data(b"v")}, "traceparent": writing.headers[0][1]},
+             {"get": {"key": b"k"}, "traceparent": reading.headers[0][1]}]
+    n2.kv.Gather(n2.pb.GatherRequest(calls=calls), timeout=30)
+    world.post(1, "/v1/kv/gather", {"calls": [{"get": {"key": "k"}, "traceparent": posting.headers[0][1]}]})
+    for trace, count, name in (writing, 2, "swiftwater.v1.KV/Set"), (reading, 1, "swiftwater.v1.KV/Get"), (posting, 1, "POST /v1/kv/get"):
+        span = trace.spans(count)["n2"]
+        equal((span.name, span.parent_span_id), (name, trace.parent))
+    equal(writing.spans(2)["n1"].parent_span_id, writing.spans(2)["n2"].span_id)
+
+
 @pytest.mark.main_path
 def test_a_write_through_a_follower_has_a_span_there_and_one_at_the_leader(world):
     n2 = world.clients[1]

@@ -70,8 +70,9 @@ extension Operation {
         func put(_ name: String, _ bytes: Bytes) {
             fields += [name: bytes.cutForDisplay, "size": bytes.count > shownBytes ? bytes.count : nil]
         }
-        if case .setLeased(_, _, .granted(let id)) = self { fields += ["lease": id] }
-        if case .setLeased(_, _, .own(let ttlMs)) = self { fields += ["ttl_ms": ttlMs] }
+        if case .setLeased(_, _, let lease) = self {
+            fields += ["lease": lease.grantedID, "ttl_ms": lease.newTTLMs, "keep_lease": lease.isKept ? true : nil]
+        }
         switch self {
         case .past(let revision, let operation): return operation.logged + ["at_revision": revision]
         case .ping, .get, .strlen, .delete, .keys, .range, .deleteRange: break

@@ -31,6 +31,8 @@ struct JSONRequest {
     var operation: Operation
     var freshness = Freshness.linearizable
     var requestID: Wire.RequestID?
+    /// Only a get can do without.
+    var wantsValue = true
 }
 
 /// The names that the KV service gives its operations.
@@ -47,13 +49,15 @@ enum OperationName: String, CaseIterable {
         case .ping:
             _ = try Fields(json)
             return JSONRequest(operation: .ping)
-        case .get, .strlen:
+        case .get:
+            let fields = try Fields(json, ["key", "at_revision"] + consistency + (depth == 0 ? ["without_value"] : []))
+            let get = Operation.get(key: try fields.key()).at(try fields.revision())
+            return JSONRequest(operation: get, freshness: try fields.freshness(), wantsValue: try fields.find("without_value") != true)
+        case .strlen:
             let fields = try Fields(json, ["key", "at_revision"] + consistency)
-            let key = try fields.key()
-            let operation: Operation = self == .get ? .get(key: key) : .strlen(key: key)
-            return JSONRequest(operation: operation.at(try fields.revision()), freshness: try fields.freshness())
+            return JSONRequest(operation: .strlen(key: try fields.key()).at(try fields.revision()), freshness: try fields.freshness())
         case .set:
-            let fields = try Fields(json, ["key", "value", "lease", "ttl_ms"] + requestID)
+            let fields = try Fields(json, ["key", "value", "lease", "ttl_ms", "keep_lease", "may_create"] + requestID)
             let value = try fields.get("value", as: Value.self)
             return JSONRequest(operation: try fields.set(try fields.key(), value), requestID: try fields.requestID())
         case .delete:
@@ -126,7 +130,7 @@ extension Fields {
         return limit
     }
 
-    func requestID() throws -> Wire.RequestID? { try find("request_id", as: JSONRequestID.self)?.value }
+    func requestID(_ name: String = "request_id") throws -> Wire.RequestID? { try find(name, as: JSONRequestID.self)?.value }
 }
 
 private struct JSONRequestID: JSONReadable {

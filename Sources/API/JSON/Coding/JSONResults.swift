@@ -40,15 +40,15 @@ extension OperationResult {
                 "results": JSONOutput.each(results) { [$0.name: $0.fields(revision: revision)] as JSONObject },
             ]
         case .rangeDeleted(let page): ["count": page.count, "revision": revision]
-        // Nobody asks for this in JSON; a repeated request id may bring the answer to another client's request.
-        case .range(let page): ["count": page.count]
+        case .range(let page): ["entries": JSONOutput.entries(page.entries, withValues: true), "count": page.count, "more": page.hasMore]
         }
     }
 
     /// The memory that it keeps alive until its response is sent.
     var heldBytes: Int {
         switch self {
-        case .pong, .set, .length, .appended, .range, .rangeDeleted, .put, .incremented: 0
+        case .pong, .set, .length, .appended, .rangeDeleted, .put, .incremented: 0
+        case .range(let page): page.entries.reduce(0) { $0 + MemoryLayout<KeyEntry>.stride + $1.key.count + $1.valueSize }
         case .value(let value, _, _, _, _), .deleted(let value): value?.size ?? 0
         case .keys(let keys): keys.reduce(0) { $0 + MemoryLayout<Bytes>.stride + $1.count }
         case .transaction(let results, _): results.reduce(0) { $0 + MemoryLayout<Self>.stride + $1.heldBytes }

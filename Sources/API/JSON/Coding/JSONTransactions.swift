@@ -23,6 +23,10 @@ extension Fields {
 
 extension Operation {
     fileprivate init(step json: JSONText, depth: Int) throws {
+        if case .object(let members) = json, members.count == 1, members[0].0 == "range" {
+            self = try BadRequest.within("range") { .range(try JSONRange(step: members[0].1).query) }
+            return
+        }
         guard case .object(let members) = json, members.count == 1, let name = OperationName(rawValue: members[0].0) else {
             throw BadRequest(value: ": an operation must be an object with one field, named after the operation")
         }

@@ -9,10 +9,13 @@ enum GatherAPI {
         var name: OperationName
         var request: Result<JSONRequest, BadRequest>
         var bytes: Int
+        var traceparent: String?
     }
 
     private static let routes = Dictionary(
-        uniqueKeysWithValues: [OperationName.get, .set, .strlen, .append, .increment].map { ($0, LoadName(Bytes(utf8: $0.path))) })
+        uniqueKeysWithValues: [OperationName.get, .set, .strlen, .append, .increment, .transact].map {
+            ($0, LoadName(Bytes(utf8: $0.path)))
+        })
 
     static func answer(_ carrier: Call, _ body: Bytes) {
         guard body.count <= Wire.maxGatheredBytes else { return carrier.fail(Wire.DecodeFailure.tooManyCalls) }
@@ -30,21 +33,34 @@ enum GatherAPI {
 
     /// Nil for a kind of call that is not gathered.
     private static func element(_ json: JSONText) throws -> Element? {
-        guard case .object(let members) = json, members.count == 1 else {
-            throw BadRequest(value: ": a call must be an object with one field, named after the operation")
-        }
+        let all: [(String, JSONText)] = if case .object(let members) = json { members } else { [] }
+        let members = all.filter { $0.0 != "traceparent" }
+        guard members.count == 1 else { throw BadRequest(value: ": a call must be an object with one field, named after the operation") }
         guard let name = OperationName(rawValue: members[0].0), routes[name] != nil else { return nil }
+        let traceparent = try all.first { $0.0 == "traceparent" }.map { try String(json: $0.1) }
         let bytes = members[0].1.text.utf8.count
         do {
-            return Element(name: name, request: .success(try name.decode(members[0].1)), bytes: bytes)
+            let request = try name.decode(members[0].1)
+            return hasSmallResult(request.operation)
+                ? Element(name: name, request: .success(request), bytes: bytes, traceparent: traceparent) : nil
         } catch let problem as BadRequest {
-            return Element(name: name, request: .failure(problem), bytes: bytes)
+            return Element(name: name, request: .failure(problem), bytes: bytes, traceparent: traceparent)
+        }
+    }
+
+    /// A write's result cannot be left out of a full response, so a transaction may only set one key.
+    private static func hasSmallResult(_ operation: Operation) -> Bool {
+        guard case .transact(let transaction) = operation else { return true }
+        guard transaction.otherwise.isEmpty, transaction.operations.count == 1 else { return false }
+        return switch transaction.operations[0] {
+        case .set, .setLeased, .put: true
+        default: false
         }
     }
 
     private static func add(_ element: Element?, to gathering: Gathering) {
         guard let element, let route = routes[element.name] else { return gathering.skip() }
-        gathering.add(route, bytes: element.bytes) { call in
+        gathering.add(route, bytes: element.bytes, traceparent: element.traceparent) { call in
             switch element.request {
             case .success(let request): KVAPI.execute(request, call) { body, _ in call.reply(body.json.text) }
             case .failure(let problem): call.fail(Failure(.invalidArgument, problem.message))

@@ -30,7 +30,11 @@ enum KVAPI {
             let body = result.fields(revision: outcome.revision)
             then(header.map { body + ["header": $0] } ?? body, result)
         }
-        if command.isReadOnly {
+        if !request.wantsValue {
+            call.store.readWithoutValue(call, request.operation, request.freshness) {
+                respond(Outcome(revision: 0, result: .single($0)), $1?.header)
+            }
+        } else if command.isReadOnly {
             call.store.read(call, command, request.freshness) { respond($0, $1?.header) }
         } else {
             call.store.write(call, command, id: request.requestID) { respond($0, nil) }

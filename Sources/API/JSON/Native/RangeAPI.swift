@@ -6,7 +6,7 @@ import Wire
 /// `POST /v1/kv/range`: keys with all that is known of them, a page at a time, or how many there are.
 enum RangeAPI {
     static func answer(_ call: Call, _ body: Bytes) {
-        call.decode(body, JSONRange.init) { asked in
+        call.decode(body, JSONRange.init(json:)) { asked in
             let scan = KeyScan(
                 asked.keys, startAfter: asked.after, limit: asked.countsOnly && !asked.hasLimit ? 0 : asked.limit, at: asked.revision)
             guard asked.countsOnly else { return page(call, scan, asked.wantsValues ? .entriesWithValues : .entries, asked.freshness) }
@@ -56,7 +56,7 @@ extension Call {
     var clusterID: JSONIdentity { JSONIdentity(store.cluster.id.rawValue) }
 }
 
-private struct JSONRange: JSONReadable {
+struct JSONRange: JSONReadable {
     var keys: KeyRange
     var after: Bytes
     var limit: UInt64
@@ -67,9 +67,20 @@ private struct JSONRange: JSONReadable {
     var revision: UInt64
     var freshness: Freshness
 
-    init(json: JSONText) throws {
-        let fields = try Fields(
-            json, ["prefix", "span", "start_after", "limit", "keys_only", "count_only", "at_revision", "consistency"])
+    private static let names = ["prefix", "span", "start_after", "limit", "keys_only", "count_only", "at_revision"]
+
+    /// As a step of a transaction, where no limit means all keys.
+    var query: RangeQuery {
+        Wire.RangeRequest(
+            keys, after: after, limit: hasLimit ? limit : 0, countsOnly ? .count : wantsValues ? .values : .keysAlone, at: revision
+        ).query
+    }
+
+    init(json: JSONText) throws { try self.init(Fields(json, Self.names + ["consistency"])) }
+
+    init(step json: JSONText) throws { try self.init(Fields(json, Self.names)) }
+
+    private init(_ fields: Fields) throws {
         guard !fields.has("prefix") || !fields.has("span") else { throw fields.fail("either 'prefix' or 'span'") }
         keys = fields.has("span") ? try fields.range() : .prefix(try fields.find("prefix") ?? Bytes())
         after = try fields.find("start_after") ?? Bytes()

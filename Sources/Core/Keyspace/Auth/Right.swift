@@ -41,8 +41,8 @@ extension Operation {
         case .keys(let prefix, _, _): isGranted(.read(.prefix(prefix)))
         case .range(let query): isGranted(.read(query.keys))
         case .past(_, let operation): operation.allRights(isGranted)
-        case .set(let key, _), .setLeased(let key, _, .own): isGranted(.write(.key(key)))
-        case .setLeased(let key, _, .granted(let lease)): isGranted(.write(.key(key))) && isGranted(.writeLease(lease))
+        case .set(let key, _): isGranted(.write(.key(key)))
+        case .setLeased(let key, _, let lease): isGranted(.write(.key(key))) && lease.grantedID.map { isGranted(.writeLease($0)) } ?? true
         // Their answers tell the value that was there, or its length.
         case .delete(let key), .append(let key, _), .appendItem(let key, _): isGranted(.write(.key(key))) && isGranted(.read(.key(key)))
         case .increment(let increment): isGranted(.write(.key(increment.key))) && isGranted(.read(.key(increment.key)))

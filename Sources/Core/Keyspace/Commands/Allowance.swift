@@ -45,7 +45,7 @@ extension Command {
     public var deletesRanges: Bool { !rangesDeleted.isEmpty }
     public var readsPast: Bool { asOperation.readsPast }
 
-    var asOperation: Operation {
+    public var asOperation: Operation {
         switch self {
         case .single(let operation): operation
         case .transaction(let transaction): .transact(transaction)

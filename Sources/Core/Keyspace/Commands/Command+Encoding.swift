@@ -22,6 +22,9 @@ import Base
 /// Versions 7 and 8: as versions 5 and 6, with increments, and another byte before the form. They need `FeatureLevel.counters`.
 ///
 /// Version 9 is a `DeltaCommand`, which occurs only in the log.
+///
+/// Versions 10 and 11: as versions 7 and 8, with named and kept leases, and another byte before the form. They need
+/// `FeatureLevel.namedLeases`.
 extension Command {
     /// What `encode` writes, unless it needs a higher one (`neededVersion`).
     public static let version: UInt64 = 1
@@ -38,14 +41,26 @@ extension Command {
     /// What `fold` makes of a command with increments, without an allowance and with one.
     public static let countingVersion: UInt64 = 7
     static let countingAllowingVersion: UInt64 = 8
-    /// Those with a varint in front.
-    static let foldedVersions = awaitingVersion...countingAllowingVersion
+    /// The same for a command with named or kept leases.
+    public static let namingVersion: UInt64 = 10
+    static let namingAllowingVersion: UInt64 = 11
 
-    public static func hasAllowance(version: UInt64) -> Bool { version == allowingVersion || version == countingAllowingVersion }
+    /// Whether a varint is in front.
+    static func isFolded(version: UInt64) -> Bool {
+        (awaitingVersion...namingAllowingVersion).contains(version) && version != DeltaCommand.version
+    }
+
+    public static func hasAllowance(version: UInt64) -> Bool {
+        version == allowingVersion || version == countingAllowingVersion || version == namingAllowingVersion
+    }
 
     /// The version of an encoded command that is folded with an allowance.
     public static func allowingVersion(of command: Bytes) -> UInt64 {
-        neededVersion(command) == countingVersion ? countingAllowingVersion : allowingVersion
+        switch neededVersion(command) {
+        case countingVersion: countingAllowingVersion
+        case namingVersion: namingAllowingVersion
+        default: allowingVersion
+        }
     }
 
     /// The lowest version that can say an encoded command.
@@ -55,6 +70,7 @@ extension Command {
         case Form.leasing: leasingVersion
         case Form.ranging: rangingVersion
         case Form.counting: countingVersion
+        case Form.naming: namingVersion
         default: version
         }
     }
@@ -67,7 +83,7 @@ extension Command {
         }
     }
 
-    /// An encoded command of version 6 or 8. Copies `command`, so it can be folded again with a larger allowance.
+    /// An encoded command with an allowance. Copies `command`, so it can be folded again with a larger allowance.
     public static func fold(_ command: Bytes, awaited: UInt64, allowance: Int) -> Bytes {
         var writer = ByteWriter(capacity: 20 + command.count, headroom: Entry.headroom)
         writer.writeVarint(awaited)
@@ -80,7 +96,7 @@ extension Command {
     public static func unfold(_ bytes: Bytes, version: UInt64) throws(Failure) -> (awaited: UInt64, allowance: Int?, command: Bytes) {
         switch version {
         case Self.version: return (0, nil, bytes)
-        case foldedVersions:
+        case _ where isFolded(version: version):
             var fields = FieldReader(bytes)
             let awaited = try fields.number()
             let allowance = hasAllowance(version: version) ? Int(clamping: try fields.number()) : nil
@@ -149,6 +165,7 @@ extension Command {
         static let leasing: UInt8 = 16
         static let ranging: UInt8 = rangingForm
         static let counting: UInt8 = 32
+        static let naming: UInt8 = 40
 
         /// What stands in front of a command that needs a level.
         static func prefix(_ level: FeatureLevel) -> UInt8? {
@@ -156,6 +173,7 @@ extension Command {
             case .first: nil
             case .leases: leasing
             case .counters: counting
+            case .namedLeases: naming
             default: ranging
             }
         }
@@ -204,7 +222,10 @@ extension Command {
         if form == Form.leasing && version >= Self.leasingVersion || form == Form.ranging && version >= Self.rangingVersion {
             form = try fields.byte()
         } else if form == Form.counting, version >= Self.countingVersion {
-            fields.allowsIncrements = true
+            fields.level = .counters
+            form = try fields.byte()
+        } else if form == Form.naming, version >= Self.namingVersion {
+            fields.level = .namedLeases
             form = try fields.byte()
         }
         switch form {

@@ -15,8 +15,8 @@ extension ByteWriter {
 struct FieldReader {
     private var reader: ByteReader
     private var elementsLeft: Int
-    /// Members that know no increments could not apply one in a command of an older version.
-    var allowsIncrements = false
+    /// The level that the command's marker names. Older members could not apply a newer operation in a command of an older version.
+    var level = FeatureLevel.first
 
     /// `mostElements`: of all its lists together.
     init(_ bytes: Bytes, mostElements: Int = .max) { (reader, elementsLeft) = (ByteReader(bytes), mostElements) }

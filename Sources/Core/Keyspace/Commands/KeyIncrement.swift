@@ -53,8 +53,7 @@ extension KeyspaceContents {
         -> OperationResult
     {
         let key = increment.key
-        // A key whose lease has ended is about to be deleted. A lease without terms was created earlier in this transaction.
-        let old = map.record(for: key).flatMap { leases.terms(of: $0.lease)?.isOver == true ? nil : $0 }
+        let old = unexpired(key)
         guard let current = old == nil ? 0 : old.flatMap({ KeyIncrement.number(in: $0.value) }) else {
             throw OperationFailure(operation: number, reason: .notCounter(key))
         }
@@ -62,11 +61,8 @@ extension KeyspaceContents {
         guard !overflows, increment.bounds.contains(sum) else {
             throw OperationFailure(operation: number, reason: .counterOutOfBounds(key))
         }
-        let ttlMs = old == nil ? increment.ttlMs : nil
-        let lease = ttlMs == nil ? old?.lease ?? 0 : freeLeaseID()
-        var change = try set(key, .data(Bytes(utf8: String(sum))), lease: lease, at: number)
-        change.ttlMs = ttlMs
-        changes.append(change)
+        let lease = KeyLease.kept(ifMissing: increment.ttlMs.map { .own(ttlMs: $0) })
+        changes.append(try set(key, .data(Bytes(utf8: String(sum))), with: lease, at: number))
         return .incremented(sum)
     }
 }

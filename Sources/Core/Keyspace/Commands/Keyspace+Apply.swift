@@ -261,14 +261,8 @@ extension KeyspaceContents {
         case .set(let key, let value):
             changes.append(try set(key, value, at: number))
             return .set
-        case .setLeased(let key, let value, .granted(let id)):
-            guard leases.isAlive(id) else { throw OperationFailure(operation: number, reason: .leaseUnknown(id)) }
-            changes.append(try set(key, value, lease: id, at: number))
-            return .set
-        case .setLeased(let key, let value, .own(let ttlMs)):
-            var change = try set(key, value, lease: freeLeaseID(), at: number)
-            change.ttlMs = ttlMs
-            changes.append(change)
+        case .setLeased(let key, let value, let lease):
+            changes.append(try set(key, value, with: lease, at: number))
             return .set
         case .put(let put):
             return try self.put(put, at: number, &changes)

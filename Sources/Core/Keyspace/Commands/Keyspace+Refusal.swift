@@ -127,7 +127,7 @@ extension Keyspace {
         case .set(_, let value):
             size = value.size
         case .setLeased(_, let value, let lease):
-            if case .own(let ttlMs) = lease, !Lease.timesToLive.contains(ttlMs) {
+            if let ttlMs = lease.newTTLMs, !Lease.timesToLive.contains(ttlMs) {
                 return Failure(.invalidArgument, "the time to live must be 1 second to 365 days")
             }
             size = value.size

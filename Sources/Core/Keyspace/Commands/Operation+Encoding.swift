@@ -37,6 +37,8 @@ extension Operation {
         static let deleteRange: UInt8 = 25
         static let put: UInt8 = 26
         static let increment: UInt8 = 32
+        static let setNamedLease: UInt8 = 40
+        static let setKeptLease: UInt8 = 41
     }
 
     static func isPlainWrite(code: UInt8) -> Bool {
@@ -52,7 +54,7 @@ extension Operation {
         case .ping: 1
         case .get(let key), .strlen(let key), .delete(let key): 11 + key.count
         case .set(let key, let value): 22 + key.count + value.size
-        case .setLeased(let key, let value, _): 32 + key.count + value.size
+        case .setLeased(let key, let value, _): 42 + key.count + value.size
         case .append(let key, let tail), .appendItem(let key, let tail): 21 + key.count + tail.count
         case .keys(let prefix, let startAfter, _): 31 + prefix.count + startAfter.count
         case .transact(let transaction): 1 + transaction.encodedSizeBound
@@ -92,6 +94,14 @@ extension Operation {
             case .own(let ttlMs):
                 writer.write(Code.setOwnLease)
                 writer.writeVarint(ttlMs)
+            case .named(let id, let ttlMs):
+                writer.write(Code.setNamedLease)
+                writer.writeVarint(id)
+                writer.writeVarint(ttlMs)
+            case .kept:
+                writer.write(Code.setKeptLease)
+                writer.write(UInt8(lease.grantedID != nil ? 1 : lease.newTTLMs != nil ? 2 : 0))
+                if let number = lease.grantedID ?? lease.newTTLMs { writer.writeVarint(number) }
             }
             writer.writeCounted(key)
             value.encode(into: &writer)
@@ -148,13 +158,15 @@ extension Operation {
             let key = try fields.counted()
             self = .set(key: key, value: try Value(from: &fields))
         case Code.setLeased:
-            let id = try fields.number()
-            let key = try fields.counted()
-            self = .setLeased(key: key, value: try Value(from: &fields), lease: .granted(id: id))
+            self = try fields.set(.granted(id: try fields.number()))
         case Code.setOwnLease:
-            let ttlMs = try fields.timeToLive()
-            let key = try fields.counted()
-            self = .setLeased(key: key, value: try Value(from: &fields), lease: .own(ttlMs: ttlMs))
+            self = try fields.set(.own(ttlMs: try fields.timeToLive()))
+        case Code.setNamedLease where fields.level >= .namedLeases:
+            let id = try fields.number()
+            guard id != 0 else { throw .unknownOperation(Code.setNamedLease) }
+            self = try fields.set(.named(id: id, ttlMs: try fields.timeToLive()))
+        case Code.setKeptLease where fields.level >= .namedLeases:
+            self = try fields.set(.kept(ifMissing: try fields.leaseOfMissingKey()))
         case Code.strlen:
             self = .strlen(key: try fields.counted())
         case Code.delete:
@@ -186,10 +198,25 @@ extension Operation {
             self = .deleteRange(try KeyRange(from: &fields), wantsBefore: flags == 1)
         case Code.put:
             self = .put(try KeyPut(from: &fields))
-        case Code.increment where fields.allowsIncrements:
+        case Code.increment where fields.level >= .counters:
             self = .increment(try KeyIncrement(from: &fields))
         case let code:
             throw .unknownOperation(code)
+        }
+    }
+}
+
+extension FieldReader {
+    fileprivate mutating func set(_ lease: KeyLease) throws(Command.Failure) -> Operation {
+        let key = try counted()
+        return .setLeased(key: key, value: try Value(from: &self), lease: lease)
+    }
+
+    fileprivate mutating func leaseOfMissingKey() throws(Command.Failure) -> KeyLease? {
+        switch try flags(below: 3) {
+        case 1: .granted(id: try number())
+        case 2: .own(ttlMs: try timeToLive())
+        default: nil
         }
     }
 }

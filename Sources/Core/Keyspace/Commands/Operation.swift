@@ -56,7 +56,8 @@ public enum Operation: Hashable, Sendable {
     public var neededLevel: FeatureLevel {
         switch self {
         case .range, .deleteRange, .put: .ranges
-        case .setLeased: .leases
+        case .setLeased(_, _, .granted), .setLeased(_, _, .own): .leases
+        case .setLeased: .namedLeases
         case .increment: .counters
         case .transact(let transaction): transaction.neededLevel
         default: .first
@@ -93,6 +94,15 @@ public enum Operation: Hashable, Sendable {
         switch self {
         case .deleteRange(let keys, _): [keys]
         case .transact(let transaction): transaction.rangesDeleted
+        default: []
+        }
+    }
+
+    /// The IDs under which it may grant leases.
+    public var namedLeases: [UInt64] {
+        switch self {
+        case .setLeased(_, _, .named(let id, _)): [id]
+        case .transact(let transaction): (transaction.operations + transaction.otherwise).flatMap(\.namedLeases)
         default: []
         }
     }

@@ -14,6 +14,11 @@ extension Keyspace {
 
     public func isLeased(_ key: Bytes) -> Bool { contents.map.record(for: key)?.lease ?? 0 != 0 }
 
+    /// Whether the lease came from a grant, or has several keys.
+    public func isShared(lease id: UInt64) -> Bool {
+        contents.leases.terms(of: id).map { !$0.isOwn || contents.leases.keyCount(of: id) > 1 } ?? false
+    }
+
     /// Nil if the lease is unknown, or its keys are too many to list on the loop.
     public func keys(ofSmallLease id: UInt64) -> [Bytes]? {
         let count = contents.leases.keyCount(of: id)
@@ -59,6 +64,31 @@ extension KeyspaceContents {
     fileprivate var mostLeasedKeys: Int { featureLevel >= .quotas ? .max : LeaseChange.mostKeys }
 
     mutating func freeLeaseID() -> UInt64 { leases.freeID(from: settings.leaseBase &+ appliedIndex.rawValue) }
+
+    /// Nil if the key is missing, or its lease has ended. A lease without terms was created earlier in this transaction.
+    func unexpired(_ key: Bytes) -> Record? { map.record(for: key).flatMap { leases.terms(of: $0.lease)?.isOver == true ? nil : $0 } }
+
+    mutating func set(_ key: Bytes, _ value: Value, with lease: KeyLease?, at number: Int) throws(OperationFailure) -> Change {
+        let id: UInt64
+        switch lease {
+        case nil:
+            id = 0
+        case .granted(let granted):
+            guard leases.isAlive(granted) else { throw OperationFailure(operation: number, reason: .leaseUnknown(granted)) }
+            id = granted
+        case .own:
+            id = freeLeaseID()
+        case .named(let named, _):
+            guard leases.terms(of: named) == nil else { throw OperationFailure(operation: number, reason: .leaseExists(named)) }
+            id = named
+        case .kept(let ifMissing):
+            guard let old = unexpired(key) else { return try set(key, value, with: ifMissing, at: number) }
+            return try set(key, value, lease: old.lease, at: number)
+        }
+        var change = try set(key, value, lease: id, at: number)
+        change.ttlMs = lease?.newTTLMs
+        return change
+    }
 
     mutating func apply(_ change: LeaseChange, wantsResult: Bool) -> Outcome {
         guard !isMirror else { return failure(.mirrors) }

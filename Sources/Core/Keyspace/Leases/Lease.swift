@@ -28,6 +28,30 @@ public enum KeyLease: Hashable, Sendable {
     case granted(id: UInt64)
     /// One of the key's own, which begins with this write and ends with the key.
     case own(ttlMs: UInt64)
+    /// As `own`, with an ID that the client has chosen. The write fails if that lease exists.
+    case named(id: UInt64, ttlMs: UInt64)
+    /// An existing key keeps its lease, or its lack of one. A missing key gets `ifMissing`, which is `granted` or `own`.
+    indirect case kept(ifMissing: KeyLease?)
+
+    /// The existing lease to which the write may attach its key.
+    public var grantedID: UInt64? {
+        switch self {
+        case .granted(let id): id
+        case .own, .named: nil
+        case .kept(let ifMissing): ifMissing?.grantedID
+        }
+    }
+
+    /// The time to live of a lease that the write may create.
+    public var newTTLMs: UInt64? {
+        switch self {
+        case .granted: nil
+        case .own(let ttlMs), .named(_, let ttlMs): ttlMs
+        case .kept(let ifMissing): ifMissing?.newTTLMs
+        }
+    }
+
+    public var isKept: Bool { if case .kept = self { true } else { false } }
 }
 
 /// What an entry of kind `lease` does.

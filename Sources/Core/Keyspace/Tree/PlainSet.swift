@@ -16,7 +16,7 @@ struct PlainSet {
     @inline(__always)
     init?(_ bytes: UnsafeRawBufferPointer, version: UInt64) {
         var at = 0
-        guard version == Command.version || Command.foldedVersions.contains(version) && Self.passNumber(bytes, &at) else { return nil }
+        guard version == Command.version || Command.isFolded(version: version) && Self.passNumber(bytes, &at) else { return nil }
         // With less, the comparison could use up the allowance.
         if Command.hasAllowance(version: version), Self.number(bytes, &at) ?? 0 < 20 + bytes.count / Keyspace.bytesPerWork { return nil }
         var compared: (condition: Range<Int>, key: Range<Int>)?

@@ -179,8 +179,13 @@ extension ReplicaCore {
         guard let entries = first > raft.lastIndex ? [] : raft.entries(from: first, through: raft.lastIndex, maxBytes: .max)
         else { return nil }
         var changes: [LeaseChange] = []
-        for (kind, data) in entries.map({ ($0.kind, $0.data) }) + input.proposals.map({ ($0.kind, $0.data) }) {
+        let unapplied = entries.map { ($0.kind, $0.version, $0.data) } + input.proposals.map { ($0.kind, $0.version, $0.data) }
+        for (kind, version, data) in unapplied {
             if kind == .mirror { return nil }
+            // A command can name a lease only after an earlier lease with that ID has ended.
+            if kind == .command, version >= Command.namingVersion, let command = try? Command(decoding: data, version: version) {
+                changes += command.asOperation.namedLeases.map { .revoke(id: $0) }
+            }
             if kind == .lease, let change = try? LeaseChange(decoding: data, version: LeaseChange.version) { changes.append(change) }
         }
         return changes

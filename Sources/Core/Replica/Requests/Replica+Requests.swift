@@ -77,6 +77,7 @@ extension Replica {
                 case .prefixQuotas: .needsFinalizing("a quota for a prefix")
                 case .prefixRates: .needsFinalizing("this request")
                 case .counters: .needsFinalizing("increment")
+                case .namedLeases: .needsFinalizing("this request")
                 default: .rangesUnknown
                 }
             return core.answer(request.id, size: request.size, .failed(failure), into: &effects)

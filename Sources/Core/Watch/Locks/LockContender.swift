@@ -52,11 +52,28 @@ public struct LockContender: Sendable {
     /// Makes the key, unless it is there: one lease has one place. A repeat of etcd's call writes the key again, so that no earlier
     /// call can leave that place.
     public var entering: Command {
-        let make = Operation.setLeased(key: key, value: value ?? .data(Bytes()), lease: .granted(id: lease))
         let again = keepsPlace ? Operation.get(key: key) : .put(KeyPut(key, value, lease: nil, wantsBefore: true))
+        return entering(with: .granted(id: lease), otherwise: [again])
+    }
+
+    /// Grants the lease as well, which then ends with the key. Write it in a session: a late attempt would otherwise queue again.
+    public func entering(withNewLease ttlMs: UInt64) -> Command { entering(with: .named(id: lease, ttlMs: ttlMs), otherwise: []) }
+
+    /// Write this under the request ID of an `entering(withNewLease:)` that was given up. It uses up the sequence number, so a late
+    /// attempt has no effect.
+    public static let withdrawing = Command.single(.ping)
+
+    private func entering(with lease: KeyLease, otherwise: [Operation]) -> Command {
+        let make = Operation.setLeased(key: key, value: value ?? .data(Bytes()), lease: lease)
         // No key was created at revision 0, so this comparison fails at the first key of the queue.
         let isEmpty = Operation.transact(Transaction(if: [Condition(queue, .equal, .created(0))], []))
-        return .transaction(Transaction(if: [Condition(.key(key), .equal, .created(0))], [isEmpty, make], otherwise: [again]))
+        return .transaction(Transaction(if: [Condition(.key(key), .equal, .created(0))], [isEmpty, make], otherwise: otherwise))
+    }
+
+    /// An earlier call has created the key, at the revision `token`.
+    public mutating func noteEntered(token: UInt64) {
+        created = token
+        revision = token
     }
 
     /// Whether to write `entering` once more.

@@ -35,10 +35,10 @@ extension Wire.Codec {
             element.pointee.request_case = SWIFTWATER__V1__OPERATION__REQUEST_SET
             element.pointee.set = setRequest(key, value, requestID)
             guard case .setLeased(_, _, let lease) = operation else { break }
-            switch lease {
-            case .granted(let id): element.pointee.set.pointee.lease = id
-            case .own(let ttlMs): element.pointee.set.pointee.ttl_ms = ttlMs
-            }
+            element.pointee.set.pointee.lease = lease.grantedID ?? 0
+            element.pointee.set.pointee.ttl_ms = lease.newTTLMs ?? 0
+            element.pointee.set.pointee.keep_lease = lease.isKept ? 1 : 0
+            element.pointee.set.pointee.may_create = lease.isKept ? 1 : 0
         case .strlen(let key):
             let request = arena.make(swiftwater__v1__strlen_request__init)
             request.pointee.key = ProtobufCBinaryData(borrowing: key)

@@ -11,6 +11,7 @@ extension Wire {
         case set = 3
         case strlen = 4
         case append = 6
+        case transact = 8
         case increment = 11
 
         public var path: String {
@@ -19,6 +20,7 @@ extension Wire {
             case .set: Path.kvSet
             case .strlen: Path.kvStrlen
             case .append: Path.kvAppend
+            case .transact: Path.kvTransact
             case .increment: Path.kvIncrement
             }
         }
@@ -28,6 +30,8 @@ extension Wire {
     public struct GatheredMessage: Equatable, Sendable {
         public var method: GatheredMethod
         public var message: Bytes
+        /// Of a request that belongs to a trace of its own.
+        public var traceparent: String?
 
         public init(_ method: GatheredMethod, _ message: Bytes) {
             self.method = method
@@ -41,6 +45,20 @@ extension Wire {
             let known = fields.all.filter { $0.bytes != nil && GatheredMethod(rawValue: $0.field) != nil }
             guard known.count == 1, let method = GatheredMethod(rawValue: known[0].field), let message = known[0].bytes else { return nil }
             self.init(method, message)
+            let traceparentField = 14
+            if fields.has(traceparentField) { traceparent = fields.text(traceparentField) }
+        }
+
+        /// A write's result cannot be left out of a full response, so it must be small. A malformed request is its handler's to refuse.
+        fileprivate var hasSmallResult: Bool {
+            let withPreviousField = 7
+            guard method == .set || method == .transact, let fields = try? ProtoFields(decoding: message) else { return true }
+            guard method == .transact else { return !fields.flag(withPreviousField) }
+            let otherwiseField = 3
+            guard !fields.has(otherwiseField), let operations = try? fields.eachNested(1), operations.count == 1 else { return false }
+            // `Operation` has the field numbers of `GatheredCall`. Protobuf would merge a repeated field.
+            guard operations[0].all.count == 1, let step = GatheredMessage(among: operations[0]) else { return false }
+            return step.method == .set && step.hasSmallResult
         }
     }
 
@@ -79,11 +97,8 @@ extension Wire.Codec {
 
     /// Nil stands for a call that must be sent alone.
     public func decodeGather(_ span: RawSpan) throws(Wire.DecodeFailure) -> [Wire.GatheredMessage?] {
-        let withPrevious = 7
         let calls = try elements(of: span, "GatherRequest") { fields throws(ByteReader.Failure) -> Wire.GatheredMessage? in
-            guard let call = Wire.GatheredMessage(among: fields) else { return nil }
-            // A write's result cannot be left out, so it must be small.
-            return call.method == .set && (try? ProtoFields(decoding: call.message))?.flag(withPrevious) == true ? nil : call
+            Wire.GatheredMessage(among: fields).flatMap { $0.hasSmallResult ? $0 : nil }
         }
         guard calls.count <= Wire.maxGatheredCalls else { throw .tooManyCalls }
         return calls

@@ -73,8 +73,14 @@ extension Wire.Codec {
         return pack(message)
     }
 
-    public func decodeRevoke(_ span: RawSpan) throws(Wire.DecodeFailure) -> UInt64 {
-        try unpack(swiftwater__v1__lease_revoke_request__unpack, "LeaseRevokeRequest", span) { $0.id }
+    public func decodeRevoke(_ span: RawSpan) throws(Wire.DecodeFailure) -> (id: UInt64, abandoned: Wire.RequestID?) {
+        try unpack(swiftwater__v1__lease_revoke_request__unpack, "LeaseRevokeRequest", span) { ($0.id, read($0.abandoned)) }
+    }
+
+    public func decodeExpiry(_ span: RawSpan) throws(Wire.DecodeFailure) -> (key: Bytes, renews: Bool) {
+        try unpack(swiftwater__v1__expiry_request__unpack, "ExpiryRequest", span) { request throws(Wire.DecodeFailure) in
+            (try request.key.key, request.renew != 0)
+        }
     }
 
     public func encode(_ query: Wire.LeaseQuery) -> Bytes {
@@ -141,6 +147,16 @@ extension Wire.Codec {
 
     public func decodeRevokeResponse(_ span: RawSpan) throws(Wire.DecodeFailure) -> UInt64 {
         try unpack(swiftwater__v1__lease_revoke_response__unpack, "LeaseRevokeResponse", span) { $0.revision }
+    }
+
+    /// Nil: the key is missing.
+    public func encodeExpiryResponse(_ lease: Lease?) -> Bytes {
+        let message = arena.make(swiftwater__v1__expiry_response__init)
+        message.pointee.exists = lease == nil ? 0 : 1
+        message.pointee.lease = lease?.id ?? 0
+        message.pointee.ttl_ms = lease?.ttlMs ?? 0
+        message.pointee.left_ms = lease?.leftMs ?? 0
+        return pack(message)
     }
 
     public func encode(_ report: Wire.LeaseReport) -> Bytes {

@@ -8,11 +8,26 @@ extension Wire {
         public var name: Bytes
         public var lease: UInt64
         public var value: Value
+        /// Not 0: the key is in the queue already.
+        public var token: UInt64
 
-        public init(_ name: Bytes, lease: UInt64, value: Value) {
+        public init(_ name: Bytes, lease: UInt64, value: Value, token: UInt64 = 0) {
             self.name = name
             self.lease = lease
             self.value = value
+            self.token = token
+        }
+    }
+
+    public struct ContendRequest: Equatable, Sendable {
+        public var lock: LockRequest
+        public var ttlMs: UInt64
+        public var requestID: RequestID
+
+        public init(_ lock: LockRequest, ttlMs: UInt64, requestID: RequestID) {
+            self.lock = lock
+            self.ttlMs = ttlMs
+            self.requestID = requestID
         }
     }
 
@@ -43,13 +58,23 @@ extension Wire.Codec {
             message.pointee.name = ProtobufCBinaryData(borrowing: request.name)
             message.pointee.lease = request.lease
             message.pointee.value = build(request.value)
+            message.pointee.token = request.token
             return pack(message)
         }
     }
 
     public func decodeLock(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.LockRequest {
         try unpack(swiftwater__v1__lock_request__unpack, "LockRequest", span) { request throws(Wire.DecodeFailure) in
-            Wire.LockRequest(request.name.owned, lease: request.lease, value: try request.value?.pointee.value ?? .data(Bytes()))
+            let value = try request.value?.pointee.value ?? .data(Bytes())
+            return Wire.LockRequest(request.name.owned, lease: request.lease, value: value, token: request.token)
+        }
+    }
+
+    public func decodeContend(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.ContendRequest {
+        try unpack(swiftwater__v1__contend_request__unpack, "ContendRequest", span) { request throws(Wire.DecodeFailure) in
+            guard let requestID = read(request.request_id) else { throw .missing("request_id") }
+            let lock = Wire.LockRequest(request.name.owned, lease: request.lease, value: try request.value?.pointee.value ?? .data(Bytes()))
+            return Wire.ContendRequest(lock, ttlMs: try request.ttl_ms.timeToLive, requestID: requestID)
         }
     }
 

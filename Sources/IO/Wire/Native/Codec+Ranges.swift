@@ -35,7 +35,7 @@ extension Wire {
         public var keys: KeyRange { .span(from: start, before: end) }
 
         /// The same for a transaction.
-        var query: RangeQuery {
+        public var query: RangeQuery {
             let first = after.isEmpty ? start : max(start, after.appending(Bytes([0])))
             return RangeQuery(
                 .span(from: first, before: end), at: revision, limit: limit,

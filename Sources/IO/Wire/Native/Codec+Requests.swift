@@ -13,7 +13,8 @@ extension Wire.Codec {
     public func decodeGet(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.ReadRequest {
         try unpack(swiftwater__v1__get_request__unpack, "GetRequest", span) {
             request throws(Wire.DecodeFailure) in
-            Wire.ReadRequest(operation: try request.operation, consistency: try read(request.consistency))
+            Wire.ReadRequest(
+                operation: try request.operation, consistency: try read(request.consistency), wantsValue: request.without_value == 0)
         }
     }
 
@@ -138,16 +139,25 @@ extension Swiftwater__V1__SetRequest {
     fileprivate var operation: Operation {
         get throws(Wire.DecodeFailure) {
             let key = try key.key
-            if isPut { return .put(try put(key)) }
+            if may_create == 0, isPut { return .put(try put(key)) }
             guard let value else { throw .missing("value") }
-            guard lease != 0 || ttl_ms != 0 else { return .set(key: key, value: try value.pointee.value) }
-            guard lease == 0 || ttl_ms == 0 else { throw .inconsistent("lease and ttl_ms are mutually exclusive") }
-            let keyLease: KeyLease = lease != 0 ? .granted(id: lease) : .own(ttlMs: try ttl_ms.timeToLive)
-            return .setLeased(key: key, value: try value.pointee.value, lease: keyLease)
+            guard may_create != 0 else { return .setting(key, to: try value.pointee.value, try keyLease) }
+            guard keep_lease != 0, keep_value | with_previous == 0 else {
+                throw .inconsistent("may_create needs keep_lease, and cannot be combined with keep_value or with_previous")
+            }
+            return .setLeased(key: key, value: try value.pointee.value, lease: .kept(ifMissing: try keyLease))
         }
     }
 
-    private var isPut: Bool { keep_value | keep_lease | with_previous != 0 }
+    private var keyLease: KeyLease? {
+        get throws(Wire.DecodeFailure) {
+            guard lease == 0 || ttl_ms == 0 else { throw .inconsistent("lease and ttl_ms are mutually exclusive") }
+            if lease != 0 { return .granted(id: lease) }
+            return ttl_ms == 0 ? nil : .own(ttlMs: try ttl_ms.timeToLive)
+        }
+    }
+
+    private var isPut: Bool { keep_value | keep_lease | with_previous | may_create != 0 }
 
     private func put(_ key: Bytes) throws(Wire.DecodeFailure) -> KeyPut {
         guard ttl_ms == 0 else { throw .inconsistent("ttl_ms cannot be combined with keep_value, keep_lease or with_previous") }
@@ -237,6 +247,7 @@ extension Swiftwater__V1__Operation {
                 return .ping
             case SWIFTWATER__V1__OPERATION__REQUEST_GET:
                 try refuseLocal(get.pointee.consistency)
+                guard get.pointee.without_value == 0 else { throw .misplaced("without_value") }
                 return try get.pointee.operation
             case SWIFTWATER__V1__OPERATION__REQUEST_STRLEN:
                 try refuseLocal(strlen.pointee.consistency)

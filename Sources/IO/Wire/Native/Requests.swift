@@ -41,10 +41,13 @@ extension Wire {
     public struct ReadRequest: Equatable, Sendable {
         public var operation: Operation
         public var consistency: Consistency
+        /// Only a Get can do without.
+        public var wantsValue: Bool
 
-        public init(operation: Operation, consistency: Consistency = .linearizable) {
+        public init(operation: Operation, consistency: Consistency = .linearizable, wantsValue: Bool = true) {
             self.operation = operation
             self.consistency = consistency
+            self.wantsValue = wantsValue
         }
     }
 

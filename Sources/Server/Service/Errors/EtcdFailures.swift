@@ -67,7 +67,7 @@ extension Status {
         case .tooFewStarted: Status(.failedPrecondition, "etcdserver: re-configuration failed due to not enough started members")
         case .tooFewConnected: Status(.unavailable, "etcdserver: unhealthy cluster")
         // etcd has no such limits, and does not answer while it starts.
-        case .atLimit, .overPrefixQuota, .starting, .repairing, .notFinalized, .notCounter, .counterOutOfBounds, .other: nil
+        case .atLimit, .overPrefixQuota, .starting, .repairing, .notFinalized, .notCounter, .counterOutOfBounds, .sharedLease, .other: nil
         }
     }
 

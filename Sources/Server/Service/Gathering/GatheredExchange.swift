@@ -7,6 +7,8 @@ import Wire
 final class GatheredExchange: Exchange {
     let visit: Visit?
     let record = CallRecord()
+    /// Of a call that has its own `traceparent`, and is traced.
+    var trace: TraceContext?
     private(set) var isClosed = false
     var onCancel: (() -> Void)? { didSet { if isClosed { onCancel = nil } } }
     private let gathering: Gathering

@@ -44,9 +44,10 @@ public final class Gathering {
         self.respond = respond
     }
 
-    /// `handle` must answer with `reply` or `fail`. `bytes`: of the call's request.
-    public func add(_ method: LoadName, bytes: Int, _ handle: @escaping (Call) -> Void) {
+    /// `handle` must answer with `reply` or `fail`. `bytes`: of the call's request. Without a `traceparent`, it has the carrier's.
+    public func add(_ method: LoadName, bytes: Int, traceparent: String?, _ handle: @escaping (Call) -> Void) {
         let exchange = GatheredExchange(self, index: endings.count, method, requestBytes: bytes)
+        exchange.trace = traceparent.flatMap { carrier.store.traceContext?($0) }
         endings.append(.sendAlone)
         exchanges.append(exchange)
         unfinished += 1
@@ -83,7 +84,7 @@ public final class Gathering {
         let call = Call(
             carrier.store, exchange, caller: carrier.caller, visit: exchange.visit, flow: carrier.flow, deadline: carrier.deadline,
             dialect: carrier.dialect, record: exchange.record)
-        call.traceparent = carrier.traceparent
+        call.traceparent = exchange.trace?.traceparent ?? carrier.traceparent
         return call
     }
 }

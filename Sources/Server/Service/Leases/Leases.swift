@@ -28,6 +28,26 @@ public final class Leases {
     /// A lease that does not exist has no time left.
     public func timeToLive(_ call: Call, _ id: UInt64, then: @escaping Handler) { ask(call, .lease(.timeToLive(id)), then) }
 
+    /// Serves `Lease.Expiry`. The handler gets nil for a missing key, and a lease with ID 0 for a permanent one.
+    public func expiry(_ call: Call, of key: Bytes, renews: Bool, then: @escaping (Lease?) -> Void) {
+        /// `ended`: the key's lease at the previous look. A write may have given the key another since.
+        func look(ended: UInt64?) {
+            call.store.describe(call, key, .linearizable) { [self] entry, _ in
+                guard let id = entry?.lease, id != ended else { return then(nil) }
+                guard id != 0 else { return then(Lease(id: 0)) }
+                guard !renews || !call.store.engine.node.replica.isShared(lease: id) else {
+                    let message =
+                        "the key \(key.brief) expires with the shared lease \(id): renew that lease, or set the key with a time to live"
+                    return call.fail(Failure(.failedPrecondition, message, reason: .sharedLease))
+                }
+                ask(call, .lease(renews ? .keepAlive(id) : .timeToLive(id))) { lease, _ in
+                    if lease.ttlMs > 0 { then(lease) } else { look(ended: id) }
+                }
+            }
+        }
+        look(ended: nil)
+    }
+
     /// Below `FeatureLevel.quotas` the keys of a large lease go in several entries. `awaitsKeys`: answers after the last of them.
     public func revoke(_ call: Call, _ id: UInt64, awaitsKeys: Bool = false, then: @escaping (_ revision: UInt64) -> Void) {
         let store = call.store

@@ -41,6 +41,12 @@ final class LockWaiter {
         call.store.requests.submit(.write(contender.entering), for: call, waiter)
     }
 
+    /// Waits with a key that is in the queue already.
+    func resume(token: UInt64) {
+        contender.noteEntered(token: token)
+        awaitTurn(isNewcomer: true)
+    }
+
     private func awaitTurn(isNewcomer: Bool = false) {
         queue.look { [contender] in
             contender.turn(among: $0)

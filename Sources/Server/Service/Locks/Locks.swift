@@ -2,6 +2,7 @@ import Admission
 import Base
 import GRPC
 import Keyspace
+import Node
 import Replica
 import Watch
 import Wire
@@ -26,11 +27,7 @@ public struct Locks {
 
     /// Serves `Lease.Lock`: reports the caller's state until it holds the lock, and then ends the call.
     public func acquire(_ call: Call, _ request: Wire.LockRequest, send: @escaping (Wire.LockStatus) -> Void) {
-        call.visit?.note("lock \(request.name.brief)")
-        guard !request.name.isEmpty, request.lease != 0 else {
-            return call.fail(Failure(.invalidArgument, "a lock needs a name and a lease"))
-        }
-        guard admit(waiter: call), accept(request.name, for: call) else { return }
+        guard accept(request, for: call), admit(waiter: call) else { return }
         call.exchange.countRequest()
         func status(of place: LockContender, at revision: UInt64) -> Wire.LockStatus {
             Wire.LockStatus(key: place.key, token: place.created, revision: revision, cluster: call.store.cluster.id)
@@ -48,7 +45,38 @@ public struct Locks {
             send(held)
             call.finish()
         }
-        waiter.enter()
+        if request.token == 0 { waiter.enter() } else { waiter.resume(token: request.token) }
+    }
+
+    /// Serves `Lease.Contend`: grants the lease and joins the queue in one entry.
+    public func contend(_ call: Call, _ request: Wire.ContendRequest, then: @escaping (Wire.LockStatus) -> Void) {
+        let lock = request.lock
+        guard accept(lock, for: call) else { return }
+        let contender = LockContender(prefix: lock.name.appending("/"), lease: lock.lease, value: lock.value, keepsPlace: true)
+        call.store.write(call, contender.entering(withNewLease: request.ttlMs), id: request.requestID) { outcome in
+            guard case .transaction(let results, let isNew) = outcome.result else { return call.fail(.otherRequest) }
+            guard isNew else { return call.fail(Failure(.alreadyExists, "the key \(contender.key.brief) exists: choose another lease ID")) }
+            guard results.count == 2, case .transaction = results[0] else { return call.fail(.otherRequest) }
+            var place = contender
+            place.noteEntered(outcome)
+            var status = Wire.LockStatus(key: place.key, token: place.created, revision: outcome.revision, cluster: call.store.cluster.id)
+            status.isHeld = place.wasFree
+            then(status)
+        }
+    }
+
+    /// Revokes a lease. No attempt of the `Lease.Contend` with the ID `abandoned` can grant it afterwards.
+    public func withdraw(_ call: Call, lease: UInt64, abandoned: Wire.RequestID?, then: @escaping (_ revision: UInt64) -> Void) {
+        // If the lease exists, an attempt has used up the sequence number already.
+        guard let abandoned, abandoned.sessionID != 0, abandoned.sequence != 0, !call.store.engine.node.replica.hasLease(lease) else {
+            return call.store.leases.revoke(call, lease, then: then)
+        }
+        let waiter = Requests.Waiter.answer(call) { answer in
+            // Any outcome will do: an ended session refuses late attempts too.
+            if call.value(of: answer.result.outcome) != nil { call.store.leases.revoke(call, lease, then: then) }
+        }
+        let body = Request.Body.write(LockContender.withdrawing.encode(), session: abandoned.sessionID, sequence: abandoned.sequence)
+        call.store.requests.submit(body, for: call, waiter)
     }
 
     private static func explanation(of obstacle: KeyEntry, blocking name: Bytes) -> String {
@@ -56,6 +84,13 @@ public struct Locks {
             return "the key \(obstacle.key.brief) belongs to a nested name, and blocks the lock \(name.brief): use names that do not nest"
         }
         return "the key \(obstacle.key.brief) has no lease, and blocks the lock \(name.brief): delete that key, or choose another name"
+    }
+
+    private func accept(_ request: Wire.LockRequest, for call: Call) -> Bool {
+        call.visit?.note("lock \(request.name.brief)")
+        guard request.name.isEmpty || request.lease == 0 else { return accept(request.name, for: call) }
+        call.fail(Failure(.invalidArgument, "a lock needs a name and a lease"))
+        return false
     }
 
     private func accept(_ name: Bytes, for call: Call) -> Bool {

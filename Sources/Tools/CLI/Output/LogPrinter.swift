@@ -148,7 +148,8 @@ package struct LogPrinter: Sendable {
     private static func option(_ lease: KeyLease) -> String {
         switch lease {
         case .granted(let id): "--lease \(id)"
-        case .own(let ttlMs): "--ttl \(Interval.milliseconds(ttlMs).text)"
+        case .own(let ttlMs), .named(_, let ttlMs): "--ttl \(Interval.milliseconds(ttlMs).text)"
+        case .kept(let ifMissing): "--keep-lease" + (ifMissing.map { " " + option($0) } ?? "")
         }
     }
 
@@ -225,8 +226,11 @@ extension LogPrinter {
         case .ping: return named("ping")
         case .get: return named("get")
         case .set(_, let value): return named("set", [("value", ResultPrinter.json(value))])
-        case .setLeased(_, let value, .granted(let id)): return named("set", [("value", ResultPrinter.json(value)), ("lease", id)])
-        case .setLeased(_, let value, .own(let ttlMs)): return named("set", [("value", ResultPrinter.json(value)), ("ttl_ms", ttlMs)])
+        case .setLeased(_, let value, let lease):
+            var fields: [(String, any JSONValue)] = [("value", ResultPrinter.json(value))]
+            if let id = lease.grantedID { fields.append(("lease", id)) }
+            if let ttlMs = lease.newTTLMs { fields.append(("ttl_ms", ttlMs)) }
+            return named("set", fields + (lease.isKept ? [("keep_lease", true)] : []))
         case .strlen: return named("strln")
         case .delete: return named("del")
         case .append(_, let suffix): return named("append", [("suffix", ResultPrinter.json(suffix))])

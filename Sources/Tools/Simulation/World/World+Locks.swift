@@ -21,7 +21,10 @@ final class Contender {
     /// Since when its member has known that no key is before its own.
     var dueSince: UInt64?
     /// A native contender keeps its place, and treats every queue as a long one.
-    var isNative: Bool { number == 2 }
+    var isNative: Bool { number >= 2 }
+    /// This one is granted its lease as it joins the queue.
+    var bringsLease: Bool { number == 3 }
+    var contention = Contention()
     var index = QueueIndex()
     var isNewcomer = false
 
@@ -31,17 +34,20 @@ final class Contender {
 /// A request of a contender's call.
 enum LockRequest {
     case grant, enter, look
+    /// The next step of a `Contention`.
+    case contend
 }
 
 // Clients that contend for a lock. The members carry out what `LockContender` and `ChangeWait` decide, as `LockWaiter` does.
 extension World {
-    private static let lockPrefix: Bytes = "m/"
+    static let lockPrefix: Bytes = "m/"
 
     /// A contender does what is next. Its lease outlasts the run, unless it is revoked.
     func act(_ contender: Contender) {
         if contender.member > 0 { return review(contender) }
         let member = members[anyone(&contender.dice) - 1]
         guard member.isUp, member.process != nil else { return }
+        if contender.bringsLease { return contend(contender, at: member) }
         // A holder that has lost the response calls again.
         if exchange(&contender.holdsLock, with: false), let key = contender.lock?.key, contender.dice.next(below: 4) > 0 {
             return ask(member, write(.single(.delete(key: key))), for: .nobody, until: member.clock.instant(at: now) + .seconds(1))
@@ -89,14 +95,14 @@ extension World {
 
     private func write(_ command: Command) -> Request.Body { .write(command.encode(), session: 0, sequence: 0) }
 
-    private func ask(_ body: Request.Body, _ request: LockRequest, for contender: Contender) {
+    func ask(_ body: Request.Body, _ request: LockRequest, for contender: Contender) {
         let member = members[contender.member - 1]
         ask(
             member, body, for: .contender(contender.number, call: contender.call, request),
             until: member.clock.instant(at: now) + .seconds(2))
     }
 
-    private func look(for contender: Contender) {
+    func look(for contender: Contender) {
         ask(.read(.single(.range(RangeQuery(.prefix(Self.lockPrefix)))), .linearizable), .look, for: contender)
     }
 
@@ -109,6 +115,7 @@ extension World {
             return ask(write(lock.entering), .enter, for: contender)
         }
         guard case .outcome(let outcome) = result else { return endCall(of: contender) }
+        if request == .contend { return advance(contender, by: outcome, member) }
         switch outcome.result {
         case .transaction:
             contender.lock.update { $0.noteEntered(outcome) }
@@ -129,7 +136,9 @@ extension World {
             contender.index = QueueIndex(keys, under: Self.lockPrefix, at: revision, capacity: contender.dice.oneIn(2) ? 1 : 3)
             contender.index.sabotage = plan.replicaLimits.sabotage
             look(for: contender)
-        case .expired: endCall(of: contender)
+        case .expired:
+            if contender.bringsLease { contender.contention.phase = .idle }
+            endCall(of: contender)
         case .waits(let request, _):
             let id = WatchID(listeners.add(.contender(contender)))
             var wait = ChangeWait(id, request, by: .anonymous, client: .member, limit: contender.isNative ? .seconds(2) : nil)
@@ -141,7 +150,7 @@ extension World {
     }
 
     /// The lock is granted only to the oldest key. So it has one holder at a time, and waiters get it in order.
-    private func grant(_ contender: Contender, at revision: UInt64, _ member: Machine) {
+    func grant(_ contender: Contender, at revision: UInt64, _ member: Machine) {
         guard let lock = contender.lock else { return }
         note(member.number, "grants the lock to \(lock.key) at revision \(revision)")
         let holder = oracle.lockQueue.holder(at: revision)
@@ -176,6 +185,9 @@ struct LockRecord {
             places[place].deleted = revision
         }
     }
+
+    /// The last revision that created the key.
+    func creation(of key: Bytes) -> UInt64? { places.last { $0.key == key }?.created }
 
     func holder(at revision: UInt64) -> (key: Bytes, created: UInt64)? {
         places.first { $0.created <= revision && revision < $0.deleted }.map { ($0.key, $0.created) }

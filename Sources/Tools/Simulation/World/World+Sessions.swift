@@ -30,6 +30,10 @@ extension World {
     func askForSession(_ slot: Int, of number: Int) {
         let member = members[number - 1]
         guard member.process != nil else { return }
+        ask(member, .openSession(sessionLimits), for: .session(slot), until: member.clock.instant(at: now) + .seconds(1))
+    }
+
+    var sessionLimits: SessionLimits {
         var limits = SessionLimits()
         if !plan.workload.isOfAppends {
             limits.sessions = 6
@@ -37,7 +41,7 @@ extension World {
             limits.window = 4
             limits.answerBytes = 256
         }
-        ask(member, .openSession(limits), for: .session(slot), until: member.clock.instant(at: now) + .seconds(1))
+        return limits
     }
 
     func giveSession(_ result: Answer.Result, to slot: Int) {

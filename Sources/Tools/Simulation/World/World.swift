@@ -75,7 +75,7 @@ final class World: Fleet {
         clients = Clients(plan)
         sideDice = SplitMix64(seed: Stream.clients.seed(of: plan.seed, 2))
         watchClients = (0..<3).map { WatchClient(number: $0, plan) }
-        contenders = (0..<3).map { Contender(number: $0, plan) }
+        contenders = (0..<4).map { Contender(number: $0, plan) }
         holders = [LeaseHolder(number: 0, &sideDice), LeaseHolder(number: 1, &sideDice)]
         oracle = Oracle(members: capacity, KnownConfiguration(index: 0, configuration))
         operatorDice = SplitMix64(seed: Stream.life.seed(of: plan.seed, 1))
