@@ -271,7 +271,7 @@ const cases = {
       await Promise.all([view.sync(), view.sync()]);
       assert.deepEqual([view.get("y/k"), view.revision, changes], [String(number), revision, number + 2]);
     }
-    await assert.rejects(view.sync({ timeout: 1 }), TypeError);
+    await assert.rejects(view.sync({ wait: 1 }), TypeError);
     view.close();
   },
 

@@ -1,7 +1,9 @@
 // The driver of the TypeScript package. Tests/python/clients/client_drivers.py has the protocol.
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "node:util";
 import {
   Client,
   Compacted,
@@ -14,30 +16,60 @@ import {
 } from "../../swiftwater-typescript/dist/index.js";
 
 const ERRORS = [Unavailable, OutcomeUnknown, Refused, Compacted, LockLost, LockTimeout];
-const { endpoints, ...settings } = JSON.parse(process.argv[2]);
-const db = new Client(endpoints, settings);
+const { endpoints, fake_timers, instrumented, ...settings } = JSON.parse(process.argv[2]);
+const traces = new AsyncLocalStorage();
+if (fake_timers) (await import("node:test")).mock.timers.enable();
+if (instrumented) registerContextManager();
+const client = new Client(endpoints, settings);
 const commands = new Map();
+let isClosed = false;
 
 const say = (id, fields) => console.log(JSON.stringify({ id, ...fields }));
-const untilAborted = (signal) => sleep(2 ** 31 - 1, null, { signal });
+const untilAborted = (signal) => new Promise((resolve) => (signal.aborted ? resolve() : signal.addEventListener("abort", resolve)));
+const expiryOf = ({ ttl, keep_ttl }) => ({ ttl, keepTtl: keep_ttl });
+const boundsOf = ({ ttl, min, max }) => ({ ttl, min, max });
 
-async function hold({ id, name, ttl, wait, value, break: breaks, freeze }, signal) {
-  const released = new Promise((resolve) => {
+/** As `context.setGlobalContextManager` of OpenTelemetry's API does. */
+function registerContextManager() {
+  function getValue(key) {
+    if (key !== Symbol.for("OpenTelemetry Context Key SPAN") || !traces.getStore()) return undefined;
+    const [, traceId, spanId, flags] = traces.getStore().split("-");
+    return { spanContext: () => ({ traceId, spanId, traceFlags: Number.parseInt(flags, 16) }) };
+  }
+  globalThis[Symbol.for("opentelemetry.js.api.1")] = { version: "1.9.0", context: { active: () => ({ getValue }) } };
+}
+
+function untilReleased(id) {
+  return new Promise((resolve) => {
     commands.get(id).release = resolve;
   });
+}
+
+async function hold(db, { id, name, ttl, wait, value, break: breaks, freeze, again, stubborn }, options) {
+  const released = untilReleased(id);
   async function block(lock) {
     say(id, { event: "held", token: lock.token, key: lock.key });
     if (breaks) return db.delete(lock.key);
+    if (again) return db.withLock(name, () => {}, options);
     if (freeze) {
       process.kill(process.pid, "SIGSTOP");
       say(id, { event: "resumed", lost: lock.lost.aborted });
     }
-    await Promise.race([released, untilAborted(signal), untilAborted(lock.lost).catch(() => say(id, { event: "lost" }))]);
+    async function cancelled() {
+      await untilAborted(options.signal);
+      if (!stubborn) throw options.signal.reason;
+      say(id, { event: "cancelled" });
+      return released;
+    }
+    let isInside = true;
+    await Promise.race([released, cancelled(), untilAborted(lock.lost).then(() => isInside && say(id, { event: "lost" }))]).finally(() => {
+      isInside = false;
+    });
   }
-  await db.withLock(name, block, { ttl, wait: wait ?? undefined, value, signal });
+  await db.withLock(name, block, { ttl, wait, value, ...options });
 }
 
-async function follow({ id, prefix, slow, syncs }, signal) {
+async function follow(db, { id, prefix, slow, syncs }, options) {
   let calls = 0;
   async function onChange(view) {
     commands.get(id).view = view;
@@ -45,16 +77,39 @@ async function follow({ id, prefix, slow, syncs }, signal) {
     say(id, { event: "view", entries: Object.fromEntries(view) });
     if (slow && ++calls > 1) await sleep(60_000);
   }
-  await db.view(prefix, { signal, onChange });
-  return untilAborted(signal);
+  await db.view(prefix, { ...options, onChange });
+  await untilAborted(options.signal);
 }
 
-async function increment({ key, by, ttl, in_transaction }, signal) {
-  if (!in_transaction) return db.increment(key, by ?? undefined, { ttl, signal });
-  return (await db.transact([txn.increment(key, by ?? undefined, { ttl })], { signal })).results[0];
+async function watch(db, { id, prefix, from, listed }, options) {
+  const after = listed ? await db.range(prefix, options) : undefined;
+  if (listed) {
+    say(id, { event: "listed" });
+    await untilReleased(id);
+  }
+  for await (const change of await db.watch(prefix, { fromRevision: from, after, ...options })) {
+    say(id, { event: "change", key: change.key, value: change.value ?? null, revision: change.revision });
+  }
 }
+
+const steps = {
+  get: (tx, { key }) => tx.get(key),
+  get_many: (tx, { keys }) => tx.getMany(keys),
+  set: (tx, step) => tx.set(step.key, step.value, expiryOf(step)),
+  increment: (tx, step) => tx.increment(step.key, step.by ?? undefined, boundsOf(step)),
+  delete: (tx, { key }) => tx.delete(key),
+};
 
 const transactions = {
+  async atomically(tx, command) {
+    const results = [];
+    for (const step of command.steps) {
+      const result = steps[step.op](tx, step);
+      if (step.detached) Promise.resolve(result).catch(() => {});
+      results.push(await (step.detached ? sleep(200) : result));
+    }
+    return results;
+  },
   async transfer(tx, { source, target, amount }) {
     tx.set(source, String(Number(await tx.get(source)) - amount));
     tx.set(target, String(Number(await tx.get(target)) + amount));
@@ -71,70 +126,81 @@ const transactions = {
   },
 };
 
-async function perform(command, signal) {
-  const { id, op, key, value, prefix, target } = command;
-  switch (op) {
-    case "get":
-    case "exists":
-      return db[op](key, { signal });
-    case "set":
-    case "append":
-      return void (await db[op](key, value, { signal }));
-    case "set_if_absent":
-      return db.setIfAbsent(key, value, { signal });
-    case "increment":
-      return increment(command, signal);
-    case "delete_prefix":
-      return void (await db.deleteRange(prefix, { signal }));
-    case "delete_all":
-      return void (await db.deleteAll({ signal }));
-    case "watch":
-      for await (const change of await db.watch(prefix, { fromRevision: command.from, signal })) {
-        say(id, { event: "change", key: change.key, value: change.value ?? null, revision: change.revision });
-      }
-      return;
-    case "view":
-      return follow(command, signal);
-    case "read_view":
-      return Object.fromEntries(commands.get(target).view);
-    case "sync_view":
-      await commands.get(target).view.sync({ signal });
-      return Object.fromEntries(commands.get(target).view);
-    case "misplace":
-      return db.set(key, "", { expires: 30 });
-    case "transfer":
-    case "claim":
-    case "leave":
-      return db.atomically((tx) => transactions[op](tx, command), { signal });
-    case "observe":
-      for await (const leader of db.observe(command.name, { signal })) say(id, { event: "leader", value: leader ?? null });
-      return;
-    case "register":
-      await db.register(key, value, command.ttl, { signal });
-      return say(id, { event: "registered" });
-    case "lock":
-      return hold(command, signal);
-    case "release":
-      return commands.get(target).release();
-    case "cancel":
-      return commands.get(target).controller.abort();
-    case "close":
-      return db.close();
-    default:
-      throw new Error(`unknown op ${op}`);
+const operations = {
+  get: (db, { key, local }, options) => db.get(key, { consistency: local ? "local" : undefined, ...options }),
+  get_many: (db, { keys }, options) => db.getMany(keys, options),
+  exists: (db, { key }, options) => db.exists(key, options),
+  set_if_absent: (db, { key, value }, options) => db.setIfAbsent(key, value, options),
+  renew: (db, { key }, options) => db.renew(key, options),
+  append: async (db, { key, value }, options) => void (await db.append(key, value, options)),
+  copy: async (db, { source, target }, options) => void (await db.set(target, await db.get(source, options), options)),
+  delete_prefix: async (db, { prefix }, options) => void (await db.deleteRange(prefix, options)),
+  delete_all: async (db, _, options) => void (await db.deleteAll(options)),
+  misplace: (db, { key }) => db.set(key, "", { expires: 30 }),
+  describe: (db) => [String(db), JSON.stringify(db), inspect(db, { showHidden: true, depth: Infinity })].join("\n"),
+  burst: (_, { calls, times = 1 }) => Promise.all(Array.from({ length: times }, () => calls.map((call) => run(call))).flat()),
+  read_view: (_, { target }) => Object.fromEntries(commands.get(target).view),
+  release: (_, { target }) => commands.get(target).release(),
+  cancel: (_, { target }) => commands.get(target).controller.abort(),
+  lock: hold,
+  view: follow,
+  watch,
+  async range(db, { prefix, start_after, limit }, options) {
+    return (await db.range(prefix, { startAfter: start_after, limit, ...options })).map(({ key, value }) => [key, value]);
+  },
+  async set(db, command, options) {
+    if (command.in_transaction) await db.transact([txn.set(command.key, command.value, expiryOf(command))], options);
+    else await db.set(command.key, command.value, { ...expiryOf(command), ...options });
+  },
+  async increment(db, command, options) {
+    const by = command.by ?? undefined;
+    if (!command.in_transaction) return db.increment(command.key, by, { ...boundsOf(command), ...options });
+    return (await db.transact([txn.increment(command.key, by, boundsOf(command))], options)).results[0];
+  },
+  async ttl(db, { key }, options) {
+    const seconds = await db.ttl(key, options);
+    return seconds === Infinity ? "permanent" : seconds;
+  },
+  async sync_view(_, { target }, options) {
+    await commands.get(target).view.sync(options);
+    return Object.fromEntries(commands.get(target).view);
+  },
+  async observe(db, { id, name }, options) {
+    for await (const leader of db.observe(name, options)) say(id, { event: "leader", value: leader ?? null });
+  },
+  async register(db, { id, key, value, ttl }, options) {
+    await db.register(key, value, ttl, options);
+    say(id, { event: "registered" });
+  },
+  async close() {
+    await client.close();
+    isClosed = true;
+  },
+};
+
+function perform(command, signal) {
+  const { op, scope = [], values, timeout } = command;
+  const db = scope.reduce((outer, prefix, depth) => outer.scope(prefix, depth === scope.length - 1 ? { values } : {}), client);
+  if (op in transactions) return db.atomically((tx) => transactions[op](tx, command), { signal, timeout });
+  return operations[op](db, command, { signal, timeout });
+}
+
+/** Returns the command's last line. */
+async function run(command) {
+  const controller = new AbortController();
+  commands.set(command.id, { controller });
+  if (command.cancel_after) sleep(command.cancel_after * 1000, null, { ref: false }).then(() => controller.abort());
+  try {
+    const start = () => perform(command, controller.signal);
+    return { result: (await (command.trace ? traces.run(command.trace, start) : start())) ?? null };
+  } catch (error) {
+    const kind = error.name === "AbortError" ? "Cancelled" : ERRORS.find((type) => error instanceof type)?.name;
+    return { error: kind ?? "Error", message: error.message, reason: error.reason };
   }
 }
 
 for await (const line of createInterface({ input: process.stdin })) {
   const command = JSON.parse(line);
-  const controller = new AbortController();
-  commands.set(command.id, { controller });
-  perform(command, controller.signal).then(
-    (result) => say(command.id, { result: result ?? null }),
-    (error) => {
-      const kind = error.name === "AbortError" ? "Cancelled" : ERRORS.find((type) => error instanceof type)?.name;
-      say(command.id, { error: kind ?? "Error", message: error.message });
-    },
-  );
+  run(command).then((last) => say(command.id, last));
 }
-process.exit(0);
+if (!isClosed) process.exit(0);

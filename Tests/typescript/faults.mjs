@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import http2 from "node:http2";
-import { Client, LockLost } from "swiftwater";
+import { Client, LockLost, txn } from "swiftwater";
 
 const member = process.env.SWIFTWATER_ENDPOINTS;
 const db = new Client();
@@ -72,7 +72,7 @@ const cases = {
   },
 
   async missingRoutes() {
-    const refuse = (call) => (["kv/increment", "kv/progress", "lease/lock"].includes(call) ? [404, {}] : undefined);
+    const refuse = (call) => (["kv/increment", "kv/progress", "lease/contend", "lease/lock"].includes(call) ? [404, {}] : undefined);
     const narrow = [await proxy(refuse), await proxy(refuse)];
     const calls = [
       (client) => client.increment("hits"),
@@ -89,7 +89,46 @@ const cases = {
   async fullMember() {
     const full = [429, { code: "RESOURCE_EXHAUSTED", reason: "atLimit", message: "too many waiters", not_applied: true }];
     const client = new Client([await proxy((call) => (call === "lease/lock" ? full : undefined)), member]);
-    assert.equal(await client.withLock("crowded", () => 7), 7);
+    const holder = await db.lock("crowded");
+    const waiter = client.withLock("crowded", () => 7);
+    while ((await db.count("crowded/")) < 2);
+    await holder.release();
+    assert.equal(await waiter, 7);
+  },
+
+  async olderMember() {
+    const paths = [];
+    const client = new Client(await proxy((path) => (paths.push(path) && path === "lease/contend" ? [404, {}] : undefined)));
+    for (const _ of [1, 2]) await client.withLock("older", () => {});
+    const calls = paths.filter((path) => path.startsWith("lease/")).map((path) => path.slice(6));
+    assert.deepEqual(calls, ["contend", "grant", "lock", "revoke", "grant", "lock", "revoke"]);
+  },
+
+  async failedLocalRead() {
+    await db.transact([txn.set("local/a", "old"), txn.set("local/b", "old")]);
+    const paths = [];
+    const client = new Client(await proxy((path) => (paths.push(path) === 2 ? [503, {}] : undefined)));
+    const values = await client.atomically(async (tx) => {
+      const first = await tx.get("local/a");
+      await db.set("local/b", "new");
+      return [first, await tx.get("local/b"), await tx.get("local/b")];
+    });
+    assert.deepEqual(
+      [values, paths],
+      [
+        ["old", "old", "old"],
+        ["kv/range", "kv/get", "kv/range", "kv/get"],
+      ],
+    );
+  },
+
+  async memberThatOnlyAnswersPings() {
+    const server = http2.createServer().on("stream", (stream) => stream.on("error", () => {}));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const client = new Client([`127.0.0.1:${server.address().port}`, member]);
+    let failures = 0;
+    while (await client.get("absent", { timeout: 0.5 }).catch(() => true)) assert.ok(++failures < 10);
+    assert.ok(failures > 0);
   },
 
   async unconfirmedRelease() {
@@ -99,7 +138,7 @@ const cases = {
     const lock = await client.lock("unconfirmed", { ttl: 600 });
     const failure = new Error("the block's own error");
     const block = async () => {
-      await client.set("opens the session", "");
+      await client.withLock("opens the session of releases", () => {});
       isDown = true;
       throw failure;
     };

@@ -1,26 +1,35 @@
 // Timers that cannot be overtaken. After a busy loop or a pause of the process, the program runs before Node's timers do.
+// One timer of Node's serves all alarms, and keeps the process alive while any is set.
 
-import { after } from "./waiting.js";
+import { after, bootTime } from "./clock.js";
+import { ignore } from "./waiting.js";
+
+// Alarms that are due at nearly the same time share one pass over the set.
+const SHORTEST_DELAY = 5;
+// Node's timers do not count a suspend.
+const LONGEST_DELAY = 1000;
 
 const alarms = new Set<Alarm>();
 /** No alarm is due before this time. */
 let earliest = Infinity;
+let cancelTimer = ignore;
 
 export class Alarm {
-  readonly #timer: NodeJS.Timeout;
-
+  /** `due` is a time of `bootTime`. */
   constructor(
     readonly due: number,
     private readonly action: () => void,
   ) {
-    this.#timer = after(due - performance.now(), () => this.fire());
     alarms.add(this);
-    earliest = Math.min(earliest, due);
+    if (due >= earliest) return;
+    earliest = due;
+    setTimer();
   }
 
   cancel(): void {
-    clearTimeout(this.#timer);
-    alarms.delete(this);
+    if (!alarms.delete(this) || alarms.size > 0) return;
+    earliest = Infinity;
+    cancelTimer();
   }
 
   fire(): void {
@@ -29,11 +38,21 @@ export class Alarm {
   }
 }
 
+function setTimer(): void {
+  cancelTimer();
+  if (alarms.size === 0) return;
+  cancelTimer = after(Math.max(SHORTEST_DELAY, Math.min(earliest - bootTime(), LONGEST_DELAY)), () => {
+    fireDueAlarms();
+    setTimer();
+  });
+}
+
 export function fireDueAlarms(): void {
-  const now = performance.now();
-  if (now < earliest) return;
+  if (alarms.size === 0) return;
+  const time = bootTime();
+  if (time < earliest) return;
   // An action may call this function again, so `earliest` moves only after all of them.
-  for (const alarm of alarms) if (alarm.due <= now) alarm.fire();
+  for (const alarm of alarms) if (alarm.due <= time) alarm.fire();
   earliest = Infinity;
   for (const alarm of alarms) earliest = Math.min(earliest, alarm.due);
 }

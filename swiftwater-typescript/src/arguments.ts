@@ -5,6 +5,9 @@ import type { CallOptions } from "./waiting.js";
 /** The end of a call's arguments. As a rest parameter, it also collects the arguments that are too many. */
 export type Last<T = CallOptions> = [options?: T | undefined];
 
+/** The options of every call. */
+export const CALL = ["signal", "timeout"] as const;
+
 type Rule = readonly [expected: string, holds: (value: unknown) => boolean];
 
 const typed = (type: string, expected = `a ${type}`): Rule => [expected, (value) => typeof value === type];
@@ -12,6 +15,7 @@ const has = (value: unknown, field: string) => field in Object(value);
 const isLease = (value: unknown) => typeof value === "bigint" || Number.isSafeInteger(value) || typeof Object(value).id === "bigint";
 const SECONDS = typed("number", "a number of seconds");
 const COUNT: Rule = ["a whole number", (value) => Number.isSafeInteger(value) && (value as number) >= 0];
+const BOUND: Rule = ["an integer", (value) => Number.isInteger(value) || value === Infinity || value === -Infinity];
 const FILE = typed("string", "the name of a PEM file, not its contents");
 const DATA: Rule = ["a string or a Uint8Array", (value) => typeof value === "string" || value instanceof Uint8Array];
 
@@ -25,21 +29,27 @@ const RULES = {
   end: DATA,
   fence: ["a condition, such as lock.fence", (value) => has(value, "relation")],
   fromRevision: COUNT,
+  keepTtl: typed("boolean"),
   key: FILE,
   keysOnly: typed("boolean"),
   lease: ["a lease or its ID", isLease],
   limit: [COUNT[0], (value) => value === Infinity || COUNT[1](value)],
+  max: BOUND,
+  min: BOUND,
   onChange: typed("function"),
   onWarning: typed("function"),
   otherwise: ["an array of operations", Array.isArray],
   password: typed("string"),
   signal: ["an AbortSignal", (value) => has(value, "throwIfAborted")],
   start: DATA,
+  startAfter: DATA,
   timeout: SECONDS,
   token: typed("string"),
   ttl: SECONDS,
   user: typed("string"),
-  value: ["a string, a Uint8Array or an array of strings", (value) => DATA[1](value) || Array.isArray(value)],
+  // The scope's format checks it.
+  value: ["a value", () => true],
+  values: ['"bytes", "text" or "json"', (value) => value === "bytes" || value === "text" || value === "json"],
   wait: SECONDS,
   when: ["an array of conditions", Array.isArray],
   withPrevious: typed("boolean"),
@@ -63,6 +73,11 @@ export function optionsOf<T extends object>(call: string, rest: Last<T>, ...name
     options[name as keyof T] = value;
   }
   return options;
+}
+
+/** A string would count as a list of its characters. */
+export function checkKeyList(call: string, keys: unknown): void {
+  if (!Array.isArray(keys)) throw new TypeError(`${call}: the first argument must be an array of keys`);
 }
 
 /** For a call without options. The index and the array that `keys.map(txn.get)` passes are allowed. */

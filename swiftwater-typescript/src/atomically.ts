@@ -1,97 +1,134 @@
 // A transaction that retries (docs/use/transactions.md).
 
-import { type Last, optionsOf, refuseExtra } from "./arguments.js";
+import { checkKeyList, type Last, optionsOf, refuseExtra } from "./arguments.js";
+import { endOfTurn, now } from "./clock.js";
+import { add, encodeIncrement, type IncrementOptions } from "./counter.js";
 import { LockLost, Refused, Unavailable } from "./errors.js";
-import { type Listing, list } from "./listing.js";
+import { encodeExpiry, type SetOptions, type WireExpiry } from "./expiry.js";
+import type { Input } from "./formats.js";
+import type { Page } from "./listing.js";
+import type { Namespace } from "./namespace.js";
+import { Snapshot } from "./snapshot.js";
+import { encodeCondition, TRANSACT } from "./transact.js";
 import type { Transport } from "./transport.js";
-import * as txn from "./txn.js";
-import type { Data, Entry, Keys, NewValue, Value } from "./values.js";
-import { asStored, bounds, bytes, decodeKey, encodeKeys, only, toWire } from "./values.js";
-import { backoff, type CallOptions, ignore, sleep } from "./waiting.js";
+import type { Condition } from "./txn.js";
+import type { Data, Entry, Keys, TextKeys, Value, WireValue } from "./values.js";
+import { asStored, asText, bounds, bytes, decodeKey, encodeBytes, encodeKeys, textKeys, toWire } from "./values.js";
+import { backoff, type CallOptions, sleep } from "./waiting.js";
 
 export interface AtomicOptions extends CallOptions {
   /** A lock's `fence`. If it fails, the call throws `LockLost`, and does not try again. */
-  fence?: txn.Condition | undefined;
+  fence?: Condition | undefined;
 }
 
 /** The store at one revision, with the function's own writes. Nothing is written until the function returns. */
-export interface Tx {
-  get(key: Data): Promise<Value | undefined>;
-  /** In key order. */
-  range(keys?: Keys): Promise<Pair[]>;
-  set(key: Data, value: NewValue, options?: txn.Expiry): void;
+export interface Tx<V = Value> {
+  get(key: Data): Promise<V | undefined>;
+  getMany(keys: readonly Data[]): Promise<(V | undefined)[]>;
+  /** In key order. With a `limit`, changes after the last key that it returns are no conflict. */
+  range(keys?: Keys, options?: Page): Promise<Pair<V>[]>;
+  set(key: Data, value: Input<V>, options?: SetOptions): void;
   delete(key: Data): void;
+  /** Reads a counter, and writes the sum, which it returns. An existing key keeps its lease. */
+  increment(key: Data, by?: number, options?: IncrementOptions): Promise<number>;
 }
 
-type Pair = Pick<Entry, "key" | "value">;
+type Pair<V> = Pick<Entry<V>, "key" | "value">;
 /** A deletion has no value. */
-type Write = { operation: txn.Operation; value?: Value };
+type Write = { value?: WireValue; expiry?: WireExpiry };
 type Commit = { succeeded: boolean; results: { transact?: { succeeded: boolean } }[] };
 
 /** One character for each byte, so that these strings compare as keys do. */
 const idOf = (key: Data) => bytes(key).toString("latin1");
+const keyOf = (id: string) => asText(Buffer.from(id, "latin1"));
 
 /** One run of the function. */
-class Attempt implements Tx {
+class Attempt<V> implements Tx<V> {
   readonly #transport: Transport;
-  readonly #signal: AbortSignal | undefined;
+  readonly #space: Namespace<V>;
+  readonly #options: CallOptions;
+  readonly #snapshot: Snapshot;
   readonly #writes = new Map<string, Write>();
   /** They hold as long as nothing that was read has changed. */
   readonly #conditions = new Map<string, object>();
-  #firstRead: Promise<Listing> | undefined;
   #pendingReads = 0;
   /** The revision can no longer be read. The attempt fails even if the function catches that error. */
   #isStale = false;
   #hasEnded = false;
+  #wasUsedLate = false;
 
-  constructor(transport: Transport, signal: AbortSignal | undefined) {
+  constructor(transport: Transport, space: Namespace<V>, options: CallOptions) {
     this.#transport = transport;
-    this.#signal = signal;
+    this.#space = space;
+    this.#options = options;
+    this.#snapshot = new Snapshot(transport, options);
   }
 
-  async get(key: Data, ...rest: []): Promise<Value | undefined> {
+  async get(key: Data, ...rest: []): Promise<V | undefined> {
     refuseExtra("tx.get", rest);
     const id = this.#identify(key);
     const own = this.#writes.get(id);
-    if (own) return own.value === undefined ? undefined : asStored(own.value);
-    const absent = txn.revision(key, "==", 0);
-    const [entry] = await this.#read(only(key));
-    if (!entry) this.#conditions.set(`key ${id}`, absent);
-    return entry?.value;
+    return this.#space.decode(key, own ? asStored(own.value) : await this.#readKey(id));
   }
 
-  async range(keys: Keys = "", ...rest: []): Promise<Pair[]> {
-    refuseExtra("tx.range", rest);
+  async getMany(keys: readonly Data[], ...rest: []): Promise<(V | undefined)[]> {
+    refuseExtra("tx.getMany", rest);
+    checkKeyList("tx.getMany", keys);
+    return Promise.all(keys.map((key) => this.get(key)));
+  }
+
+  async range(keys: Keys = "", ...rest: Last<Page>): Promise<Pair<V>[]> {
+    const options = optionsOf("tx.range", rest, "limit", "startAfter");
     this.#checkOpen();
-    const span = bounds(keys);
-    const start = idOf(span.start);
+    const limit = options.limit || Infinity;
+    const span = bounds(this.#space.keys(textKeys(keys)));
+    const afterStart = options.startAfter === undefined ? "" : `${idOf(this.#space.key(options.startAfter))}\0`;
+    const start = afterStart > idOf(span.start) ? afterStart : idOf(span.start);
     const end = idOf(span.end);
     const own = [...this.#writes].filter(([id]) => id >= start && (!end || id < end));
-    const encoded = encodeKeys(keys);
-    const listing = await this.#read(keys);
-    // This finds keys that enter the range. Only each key's own condition finds its deletion.
-    this.#conditions.set(`range ${JSON.stringify(encoded)}`, { ...encoded, relation: "LESS", modified: listing.revision + 1 });
-    const pairs = new Map(listing.map(({ key, value }) => [idOf(key), { key, value }]));
-    for (const [id, { value }] of own) {
-      if (value === undefined) pairs.delete(id);
-      else pairs.set(id, { key: decodeKey(toWire(Buffer.from(id, "latin1"))), value: asStored(value) });
-    }
-    return [...pairs].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, pair]) => pair);
+    const deletions = own.filter(([, write]) => !write.value).length;
+    const entries = await this.#track(this.#snapshot.list({ start: keyOf(start), end: keyOf(end) }, { limit: limit + deletions }));
+    const stored = new Map(entries.map((entry) => [idOf(decodeKey(entry.key)), entry]));
+    const values = new Map(Array.from(stored, ([id, entry]) => [id, entry.value]));
+    for (const [id, write] of own) values.set(id, asStored(write.value));
+    const ids = [...values.keys()].filter((id) => values.get(id)).sort();
+    const seenEnd = ids.length >= limit ? `${ids[limit - 1]}\0` : end;
+    this.#guardRange({ start: keyOf(start), end: keyOf(seenEnd) });
+    for (const [id, entry] of stored) if (!seenEnd || id < seenEnd) this.#guardKey(id, entry.revision);
+    return ids.slice(0, limit).map((id) => {
+      const key = this.#space.relative(toWire(Buffer.from(id, "latin1")));
+      return { key, value: this.#space.decode(key, values.get(id)) as V };
+    });
   }
 
-  set(key: Data, value: NewValue, ...rest: Last<txn.Expiry>): void {
-    const expiry = optionsOf("tx.set", rest, "ttl", "lease");
-    this.#writes.set(this.#identify(key), { operation: txn.set(key, value, expiry), value: asStored(value) });
+  set(key: Data, value: Input<V>, ...rest: Last<SetOptions>): void {
+    const options = optionsOf("tx.set", rest, "ttl", "lease", "keepTtl");
+    const id = this.#identify(key);
+    const own = this.#writes.get(id);
+    // The commit has one operation for each key, so an expiry that is kept comes from the function's own earlier write.
+    const expiry = encodeExpiry({ ...options, keepTtl: options.keepTtl && !own });
+    this.#writes.set(id, { value: this.#space.encode(value), expiry: (options.keepTtl && own?.expiry) || expiry });
   }
 
   delete(key: Data, ...rest: []): void {
     refuseExtra("tx.delete", rest);
-    // Unlike `delete`, this operation does not send the value back.
-    this.#writes.set(this.#identify(key), { operation: { delete_range: txn.delete(key).delete } });
+    this.#writes.set(this.#identify(key), {});
+  }
+
+  async increment(key: Data, by = 1, ...rest: Last<IncrementOptions>): Promise<number> {
+    const increment = encodeIncrement(by, optionsOf("tx.increment", rest, "ttl", "min", "max"));
+    const id = this.#identify(key);
+    const stored = this.#writes.has(id) ? undefined : await this.#readKey(id);
+    this.#checkOpen();
+    // Another increment may have written the key during the read.
+    const { value, expiry } = this.#writes.get(id) ?? { value: stored, expiry: { keep_lease: true } };
+    const sum = add(keyOf(id), asStored(value), increment);
+    this.#writes.set(id, { value: { data: String(sum) }, expiry: value ? expiry : { ttl_ms: increment.ttl_ms } });
+    return sum;
   }
 
   /** Gives undefined if the function must run again. */
-  async run<T>(body: (tx: Tx) => T | Promise<T>, fence?: txn.Condition): Promise<{ result: T } | undefined> {
+  async run<T>(body: (tx: Tx<V>) => T | Promise<T>, fence?: object): Promise<{ result: T } | undefined> {
     let result: T;
     try {
       result = await body(this);
@@ -102,29 +139,44 @@ class Attempt implements Tx {
       this.#hasEnded = true;
     }
     if (this.#isStale) return undefined;
-    if (this.#pendingReads > 0) throw new TypeError("atomically: the function returned before its reads ended; await each of them");
+    const wasReading = this.#pendingReads > 0;
+    // One response ends many reads. The code that awaits another of them, and then writes, may not have run yet.
+    await endOfTurn();
+    if (wasReading || this.#wasUsedLate)
+      throw new TypeError("atomically: the function returned before its reads ended; await each of them");
     return (await this.#commit(fence)) ? { result } : undefined;
   }
 
-  async #commit(fence?: txn.Condition): Promise<boolean> {
-    const options = { signal: this.#signal };
-    const operations = Array.from(this.#writes.values(), (write) => write.operation);
-    const guarded = { compare: [...this.#conditions.values()], operations };
-    const send = (request: object) => this.#transport.write<Commit>("/v1/kv/transact", request, options);
+  async #commit(fence?: object): Promise<boolean> {
+    const transport = this.#transport;
     // Reads of one revision are serializable without a commit.
-    const isReadOnly = operations.length === 0;
-    if (!fence) return isReadOnly || (await send(guarded)).succeeded;
-    const { succeeded, results } = await send({ compare: [fence], operations: isReadOnly ? [] : [{ transact: guarded }] });
+    const isReadOnly = this.#writes.size === 0;
+    if (isReadOnly && !fence) return true;
+    const operations = Array.from(this.#writes, ([id, { value, expiry }]) => {
+      const key = encodeBytes(keyOf(id));
+      // Unlike `delete`, `delete_range` does not send the value back.
+      return value ? { set: { key, value, ...expiry } } : { delete_range: { key } };
+    });
+    const guarded = { compare: [...this.#conditions.values()], operations };
+    const write = (request: object) => transport.write<Commit>(TRANSACT, request, transport.retry(this.#options, "write"));
+    if (!fence) return (await write(guarded)).succeeded;
+    const { succeeded, results } = isReadOnly
+      ? await transport.read<Commit>(TRANSACT, { compare: [fence] }, transport.retry(this.#options))
+      : await write({ compare: [fence], operations: [{ transact: guarded }] });
     if (!succeeded) throw new LockLost("the fence failed, so the transaction wrote nothing: the lock was lost or released");
     return isReadOnly || results[0]?.transact?.succeeded === true;
   }
 
-  async #read(keys: Keys): Promise<Listing> {
+  async #readKey(id: string): Promise<WireValue | undefined> {
+    const entry = await this.#track(this.#snapshot.get(keyOf(id)));
+    this.#guardKey(id, entry?.revision ?? 0);
+    return entry?.value;
+  }
+
+  async #track<T>(read: Promise<T>): Promise<T> {
     this.#pendingReads++;
     try {
-      const listing = await this.#listAtRevision(keys);
-      for (const { key, revision } of listing) this.#conditions.set(`key ${idOf(key)}`, txn.revision(key, "==", revision));
-      return listing;
+      return await read;
     } catch (error) {
       if (error instanceof Refused && error.code === "OUT_OF_RANGE") this.#isStale = true;
       throw error;
@@ -133,46 +185,46 @@ class Attempt implements Tx {
     }
   }
 
-  /** The first read that succeeds is linearizable, and chooses the revision. Concurrent reads wait for it. */
-  async #listAtRevision(keys: Keys): Promise<Listing> {
-    const signal = this.#signal;
-    while (this.#firstRead) {
-      const first = await this.#firstRead.catch(ignore);
-      if (!first) continue;
-      const listing = await list(this.#transport, keys, { at: first.revision, signal });
-      if (listing.clusterId !== first.clusterId) throw new Refused("the store was wiped, restored or rebuilt", "OUT_OF_RANGE");
-      return listing;
-    }
-    this.#firstRead = list(this.#transport, keys, { signal }).catch((error) => {
-      this.#firstRead = undefined;
-      throw error;
-    });
-    return this.#firstRead;
+  #guardKey(id: string, revision: number): void {
+    this.#conditions.set(`key ${id}`, { key: encodeBytes(keyOf(id)), modified: revision });
+  }
+
+  /** This finds keys that enter the range. Only each key's own condition finds its deletion. */
+  #guardRange(keys: TextKeys): void {
+    this.#conditions.set(`range ${JSON.stringify(keys)}`, { ...encodeKeys(keys), relation: "LESS", modified: this.#snapshot.revision + 1 });
   }
 
   #identify(key: Data): string {
     this.#checkOpen();
-    const id = idOf(key);
+    const id = idOf(this.#space.key(key));
     if (!id) throw new Refused("the key is empty", "INVALID_ARGUMENT");
     return id;
   }
 
   #checkOpen(): void {
-    if (this.#hasEnded) throw new TypeError("the transaction has ended: use tx only inside its function, and await what uses it");
+    if (!this.#hasEnded) return;
+    this.#wasUsedLate = true;
+    throw new TypeError("the transaction has ended: use tx only inside its function, and await what uses it");
   }
 }
 
-export async function atomically<T>(transport: Transport, body: (tx: Tx) => T | Promise<T>, { fence, signal }: AtomicOptions): Promise<T> {
+export async function atomically<V, T>(
+  transport: Transport,
+  space: Namespace<V>,
+  body: (tx: Tx<V>) => T | Promise<T>,
+  { fence, ...options }: AtomicOptions,
+): Promise<T> {
   if (typeof body !== "function") throw new TypeError("atomically: the first argument must be a function");
+  const condition = fence && encodeCondition(space, fence);
   // Each call has the whole timeout, since a commit that is cut short has an unknown outcome.
-  const deadline = performance.now() + transport.timeout;
+  const deadline = now() + transport.timeoutOf(options);
   for (let runs = 1; ; runs++) {
-    signal?.throwIfAborted();
+    options.signal?.throwIfAborted();
     transport.closing.throwIfAborted();
-    const committed = await new Attempt(transport, signal).run(body, fence);
+    const committed = await new Attempt(transport, space, options).run(body, condition);
     if (committed) return committed.result;
-    await sleep(Math.min(Math.random() * backoff(runs), deadline - performance.now()), signal);
-    if (performance.now() >= deadline) {
+    await sleep(Math.min(Math.random() * backoff(runs), deadline - now()), options.signal, transport.closing);
+    if (now() >= deadline) {
       throw new Unavailable(`the transaction conflicted with other writes in all ${runs} runs; read fewer keys, or raise timeout`);
     }
   }

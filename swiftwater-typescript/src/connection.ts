@@ -1,6 +1,7 @@
 import http2 from "node:http2";
 import net from "node:net";
 import tls from "node:tls";
+import { after, now } from "./clock.js";
 import { Failure, type Retry } from "./retry.js";
 import type { Endpoint } from "./settings.js";
 import { fromJSON } from "./values.js";
@@ -25,11 +26,13 @@ function hostAndPort(host: string, port: number): string {
   return `${net.isIPv6(host) ? `[${host}]` : host}:${port}`;
 }
 
-/** What ends an attempt early. */
-export type Limits = Pick<Retry, "deadline" | "patience" | "signal">;
+/** What ends an attempt early, and the trace that it belongs to. */
+export type Limits = Pick<Retry, "deadline" | "patience" | "signal"> & { traceparent?: string | undefined };
 
 interface Exchange {
   stream: http2.ClientHttp2Stream;
+  /** Until the response begins. */
+  waitingSince: number | undefined;
   silence: number;
   patience: number;
   deadline: number;
@@ -46,9 +49,14 @@ export class Connection {
   readonly #socket: net.Socket;
   readonly #session: http2.ClientHttp2Session;
   readonly #exchanges = new Set<Exchange>();
-  #watchdog: NodeJS.Timeout | undefined;
+  #cancelReview: (() => void) | undefined;
   #bytesRead = 0;
   #silence = 0;
+  /** A call has ended without a response, and the ping that followed has none yet. */
+  #isSuspect = false;
+  /** Milliseconds for which such calls have waited since the last response. Overlaps count once. */
+  #waitedInVain = 0;
+  #countedUntil = 0;
   #isRetired = false;
 
   constructor({ host: name, port, certificates }: Endpoint, host: string, closed: AbortSignal) {
@@ -94,6 +102,7 @@ export class Connection {
   }
 
   destroy(why: string): void {
+    this.#cancelReview?.();
     this.#session.destroy(new Error(why));
     this.#socket.destroy();
   }
@@ -106,9 +115,17 @@ export class Connection {
       // A member reads a stranger's sign-in only if it knows the length.
       if (body && path === SIGN_IN) headers["content-length"] = Buffer.byteLength(body);
       if (token) headers.authorization = `Bearer ${token}`;
+      if (retry.traceparent) headers.traceparent = retry.traceparent;
       const stream = this.#session.request(headers);
       const isUploading = body !== undefined && body.length > LARGE_BODY;
-      const exchange = { stream, silence: 0, patience: retry.patience, deadline: retry.deadline, isUploading };
+      const exchange: Exchange = {
+        stream,
+        waitingSince: now(),
+        silence: 0,
+        patience: retry.patience,
+        deadline: retry.deadline,
+        isUploading,
+      };
       this.#add(exchange);
       if (body) stream.end(body);
       const forget = onAbort(retry.signal, () => stream.destroy(new Error("the call was aborted")));
@@ -124,6 +141,8 @@ export class Connection {
         reject(cause instanceof Failure ? cause : new Failure(this.address, "UNAVAILABLE", cause?.message ?? "the connection was lost"));
       });
       stream.on("response", ({ ":status": status = 0 }) => {
+        this.#waitedInVain = 0;
+        exchange.waitingSince = undefined;
         exchange.silence = 0;
         exchange.deadline = Infinity;
         exchange.isUploading = false;
@@ -164,32 +183,47 @@ export class Connection {
   #add(exchange: Exchange): void {
     if (this.#exchanges.size === 0) this.#session.ref();
     this.#exchanges.add(exchange);
-    this.#watchdog ??= setInterval(() => this.#review(), TICK).unref();
+    this.#cancelReview ??= after(TICK, () => this.#review(), false);
   }
 
   #remove(exchange: Exchange): void {
     this.#exchanges.delete(exchange);
+    if (exchange.waitingSince !== undefined && this.isUsable) this.#noteUnanswered(exchange.waitingSince);
     if (this.#exchanges.size > 0) return;
     if (this.#isRetired) this.retire();
     else this.#session.unref();
   }
 
+  /** Silence counts across calls, also if each is given up too early to notice it. */
+  #noteUnanswered(since: number): void {
+    const time = now();
+    this.#waitedInVain += time - Math.max(since, this.#countedUntil);
+    this.#countedUntil = time;
+    // A member without a leader still answers pings.
+    if (this.#waitedInVain >= DEAD_AFTER) this.#isRetired = true;
+    if (this.#isSuspect || this.#isRetired) return;
+    this.#isSuspect = true;
+    this.#session.ping(() => {
+      this.#isSuspect = false;
+    });
+  }
+
   #review(): void {
-    const now = performance.now();
-    let isExcused = this.#exchanges.size === 0 || this.#socket.bytesRead !== this.#bytesRead;
+    const time = now();
+    const isWaiting = () => this.#exchanges.size > 0 || this.#isSuspect;
+    let isExcused = !isWaiting() || this.#socket.bytesRead !== this.#bytesRead;
     for (const exchange of this.#exchanges) {
       isExcused ||= exchange.isUploading;
       // Unread text means that the reader is slow, not the member.
       exchange.silence = exchange.stream.readableLength > 0 ? 0 : exchange.silence + TICK;
-      if (exchange.silence <= exchange.patience && now < exchange.deadline) continue;
-      exchange.stream.destroy(new Failure(this.address, "SILENT", "no answer in time"));
+      const isSilent = exchange.silence > exchange.patience;
+      if (!isSilent && time < exchange.deadline) continue;
+      exchange.stream.destroy(new Failure(this.address, isSilent ? "SILENT" : "LATE", "no answer in time"));
     }
     this.#bytesRead = this.#socket.bytesRead;
     this.#silence = isExcused ? 0 : this.#silence + TICK;
     if (this.#silence === PING_AFTER && !this.#session.destroyed) this.#session.ping(ignore);
     if (this.#silence >= DEAD_AFTER) this.destroy("no answer in time");
-    if (this.#exchanges.size > 0) return;
-    clearInterval(this.#watchdog);
-    this.#watchdog = undefined;
+    this.#cancelReview = isWaiting() && !this.#session.destroyed ? after(TICK, () => this.#review(), false) : undefined;
   }
 }

@@ -22,6 +22,16 @@ export class Refused extends SwiftwaterError {
   }
 }
 
+/** A stored value does not have the format of the scope that read it. `key` is relative to that scope. */
+export class DecodeError extends SwiftwaterError {
+  constructor(
+    message: string,
+    readonly key: string,
+  ) {
+    super(message);
+  }
+}
+
 /** A watch needs changes that the store no longer has. `revision` is the earliest one that can be read, or 0 if that is unknown. */
 export class Compacted extends SwiftwaterError {
   constructor(

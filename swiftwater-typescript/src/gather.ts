@@ -2,12 +2,14 @@
 // It carries single attempts. Each call keeps its own deadline, retries and sequence number.
 
 import { fireDueAlarms } from "./alarms.js";
+import { endOfTurn } from "./clock.js";
 import { type Connection, LARGE_BODY, type Limits } from "./connection.js";
-import { type ErrorBody, Failure } from "./retry.js";
+import { type ErrorBody, Failure, type Retry } from "./retry.js";
 import { onAbort } from "./waiting.js";
 
 const GATHER = "/v1/kv/gather";
-const NAMES = new Map(["get", "strlen", "set", "append", "increment"].map((name) => [`/v1/kv/${name}`, name]));
+// Calls share a request only within a lane: that of the writes, or of one consistency. A response waits for its slowest call.
+const WRITES = "WRITES";
 // With larger batches, the client and the member would take turns instead of working at the same time.
 const MAX_CALLS = 32;
 // The deadlines of one request's calls differ by at most so many milliseconds.
@@ -25,6 +27,18 @@ interface Call {
   limits: Limits;
   resolve: (response: unknown) => void;
   reject: (error: unknown) => void;
+}
+
+const nameOf = (path: string) => path.slice("/v1/kv/".length);
+
+function encodeCall({ path, body, limits: { traceparent } }: Call): string {
+  return `{"${nameOf(path)}":${body}${traceparent ? `,"traceparent":"${traceparent}"` : ""}}`;
+}
+
+/** The signal may depend on a lease whose timer is late, also through `AbortSignal.any`. */
+function sendNow<T>(connection: Connection, path: string, body: string | undefined, token: string, limits: Limits): Promise<T> {
+  if (limits.signal) fireDueAlarms();
+  return limits.signal?.aborted ? Promise.reject(limits.signal.reason) : connection.send(path, body, token, limits);
 }
 
 /** Calls that share a request. */
@@ -49,7 +63,7 @@ class Batch {
 
   sendAlone({ path, body, limits, resolve, reject }: Call): void {
     if (limits.signal?.aborted) reject(limits.signal.reason);
-    else if (this.connection.isUsable) this.connection.send(path, body, this.token, limits).then(resolve, reject);
+    else if (this.connection.isUsable) sendNow(this.connection, path, body, this.token, limits).then(resolve, reject);
     else reject(new Failure(this.connection.address, "UNAVAILABLE", "the connection was closed", true));
   }
 
@@ -64,8 +78,9 @@ class Batch {
       }),
     );
     try {
-      const body = `{"calls":[${calls.map((call) => `{"${NAMES.get(call.path)}":${call.body}}`).join()}]}`;
-      const limits = { deadline: this.limits.deadline, patience: this.limits.patience, signal: scope.signal };
+      const body = `{"calls":[${calls.map(encodeCall).join()}]}`;
+      const deadline = Math.max(...calls.map((call) => call.limits.deadline));
+      const limits = { deadline, patience: this.limits.patience, signal: scope.signal };
       const { results } = await this.connection.send<{ results?: Result[] }>(GATHER, body, this.token, limits);
       if (results?.length === calls.length) return results;
       throw new Failure(this.connection.address, "UNAVAILABLE", "the response lacks the results");
@@ -77,8 +92,8 @@ class Batch {
 
 export class Gatherer {
   #batches: Batch[] = [];
-  #reads: Batch | undefined;
-  #writes: Batch | undefined;
+  /** The newest batch of each lane. */
+  readonly #lanes = new Map<string, Batch>();
   /** Calls overlap, so it pays to wait for the end of the turn. */
   #isCrowded = false;
   #hasDirectCall = false;
@@ -87,30 +102,31 @@ export class Gatherer {
   readonly #unable = new WeakSet<Connection>();
 
   /** As `Connection.send`. */
-  send<T>(connection: Connection, path: string, body: string | undefined, token: string, limits: Limits): Promise<T> {
-    const name = NAMES.get(path);
+  send<T>(connection: Connection, path: string, body: string | undefined, token: string, limits: Retry): Promise<T> {
     const isIdle = !this.#isCrowded && !this.#hasDirectCall && this.#batches.length === 0;
-    if (name && isIdle) {
+    if (limits.mayGather && isIdle) {
       this.#hasDirectCall = true;
-      return connection.send<T>(path, body, token, limits).finally(() => {
+      return sendNow<T>(connection, path, body, token, limits).finally(() => {
         this.#hasDirectCall = false;
       });
     }
-    const size = name && body && !this.#unable.has(connection) ? body.length + 32 : Infinity;
+    const framing = limits.traceparent ? 104 : 32;
+    const size = limits.mayGather && body && !this.#unable.has(connection) ? body.length + framing : Infinity;
     // Any other call follows the writes that wait, so that it does not overtake them.
-    if (size > LARGE_BODY && !this.#writes) return connection.send(path, body, token, limits);
-    const batch = this.#batchFor(connection, token, limits, name === "get" || name === "strlen", size);
+    if (size > LARGE_BODY && !this.#lanes.has(WRITES)) return sendNow(connection, path, body, token, limits);
+    const lane = limits.mayGather && limits.kind === "read" ? (limits.consistency ?? "LINEARIZABLE") : WRITES;
+    const batch = this.#batchFor(connection, token, limits, lane, size);
     return new Promise<unknown>((resolve, reject) => batch.calls.push({ path, body, limits, resolve, reject })) as Promise<T>;
   }
 
-  #batchFor(connection: Connection, token: string, limits: Limits, isRead: boolean, size: number): Batch {
-    let batch = isRead ? this.#reads : this.#writes;
+  #batchFor(connection: Connection, token: string, limits: Limits, lane: string, size: number): Batch {
+    const isRead = lane !== WRITES;
+    let batch = this.#lanes.get(lane);
     if (!batch?.takes(connection, token, limits, size) || batch.calls.length + 1 > (isRead ? this.#maxReads : MAX_CALLS)) {
-      if (this.#batches.length === 0) setImmediate(() => this.#flush());
+      if (this.#batches.length === 0) void endOfTurn().then(() => this.#flush());
       batch = new Batch(connection, token, limits, isRead);
       this.#batches.push(batch);
-      if (isRead) this.#reads = batch;
-      else this.#writes = batch;
+      this.#lanes.set(lane, batch);
     }
     batch.size += size;
     return batch;
@@ -119,8 +135,7 @@ export class Gatherer {
   #flush(): void {
     const batches = this.#batches;
     this.#batches = [];
-    this.#reads = undefined;
-    this.#writes = undefined;
+    this.#lanes.clear();
     this.#isCrowded = batches.length > 1 || batches[0]?.calls.length !== 1;
     this.#maxReads = Math.min(this.#maxReads * 1.02, MAX_CALLS);
     // A signal may depend on a lease whose timer is late.
@@ -151,7 +166,7 @@ export class Gatherer {
     let unserved = 0;
     for (const [place, call] of calls.entries()) {
       const result = results[place];
-      const response = result?.[NAMES.get(call.path) as string];
+      const response = result?.[nameOf(call.path)];
       if (response) call.resolve(response);
       else if (result?.error) call.reject(Failure.ofError(batch.connection.address, result.error));
       else {

@@ -3,13 +3,16 @@
 
 export type { AtomicOptions, Tx } from "./atomically.js";
 export { Client } from "./client.js";
+export type { IncrementOptions } from "./counter.js";
 export * from "./errors.js";
+export type { Input } from "./formats.js";
 export type { Lease } from "./lease.js";
-export type { Listing, RangeOptions, ReadOptions } from "./listing.js";
+export type { Listing, Page, RangeOptions, ReadOptions } from "./listing.js";
 export type { Lock, LockOptions } from "./lock.js";
 export type { Registration } from "./registration.js";
+export type { Scope, ScopeOptions } from "./scope.js";
 export type { Settings } from "./settings.js";
-export type { Transaction, TransactionResult } from "./store.js";
+export type { Step, Transaction, TransactionResult } from "./transact.js";
 export * as txn from "./txn.js";
 export { bytes, type Data, type Entry, type Keys, type NewValue, type Value } from "./values.js";
 export type { View, ViewOptions } from "./view.js";

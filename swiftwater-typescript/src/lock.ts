@@ -1,53 +1,63 @@
-// Locks and elections. The members keep the queue (Lease.Lock in lease.proto), and the client keeps its lease alive.
-
-import { punctualController } from "./alarms.js";
-import { LOCK } from "./connection.js";
-import { LeaseLost, LockLost, LockTimeout, OutcomeUnknown, Refused, Unavailable } from "./errors.js";
-import { Lease } from "./lease.js";
+import { Alarm, punctualController } from "./alarms.js";
+import { bootTime } from "./clock.js";
+import { LockLost, OutcomeUnknown, Unavailable } from "./errors.js";
+import type { Input } from "./formats.js";
+import type { Lease } from "./lease.js";
 import { Retry } from "./retry.js";
+import { TRANSACT } from "./transact.js";
 import type { Transport } from "./transport.js";
 import * as txn from "./txn.js";
-import { decodeKey, encodeBytes, encodeValue, type NewValue, type WireBytes } from "./values.js";
-import { after, backoff, type CallOptions, childOf, onAbort, sleep } from "./waiting.js";
-import { messages, untilGone } from "./watch.js";
+import { decodeKey, encodeBytes, type Value, type WireBytes } from "./values.js";
+import { type CallOptions, ignore, onAbort } from "./waiting.js";
+import { untilGone } from "./watch.js";
 
-type LockResponse = { held?: boolean; key: WireBytes; token: number; revision: number; cluster_id: string; obstacle?: string };
+// A lock that is released within so many milliseconds needs no watch. The release itself finds out whether it was broken.
+const WATCH_AFTER = 50;
 
-export interface LockOptions extends CallOptions {
-  /** Seconds after which the wait ends with `LockTimeout`. The default is no limit. */
+export type LockResponse = { held?: boolean; key: WireBytes; token: number; revision: number; cluster_id: string; obstacle?: string };
+
+/** A place in a lock's queue. After `Lease.Contend`, the lease ends with the key. */
+export type Place = { lease: Lease; endsWithKey: boolean };
+
+export interface LockOptions<V = Value> extends CallOptions {
+  /** Seconds after which the wait ends with `LockTimeout`. The default is no limit. `timeout` limits only the time to join the queue. */
   wait?: number | undefined;
   /** Seconds for which a dead holder blocks the others. The default is 10. */
   ttl?: number | undefined;
   /** `observe` and `swiftwater elect NAME` show the holder's value. */
-  value?: NewValue | undefined;
+  value?: Input<V> | undefined;
 }
 
 /** A lock that is held. It keeps the process alive until it is released or lost. */
 export class Lock {
-  readonly key: string;
   /** A fencing token, greater than that of every earlier holder. */
   readonly token: number;
   readonly #transport: Transport;
   readonly #lease: Lease;
+  readonly #endsWithKey: boolean;
+  readonly #storedKey: string;
   readonly #lost = punctualController();
-  #deletion: Promise<Error | undefined> | undefined;
+  #deletion: Promise<boolean> | undefined;
+  /** Why no member has confirmed the deletion. */
+  #failure: Error | undefined;
 
   /** @internal */
   constructor(
     transport: Transport,
-    lease: Lease,
+    { lease, endsWithKey }: Place,
     readonly name: string,
-    { key, token, revision, cluster_id }: LockResponse,
+    /** Like the name, it is relative to the scope that took the lock. */
+    readonly key: string,
+    response: LockResponse,
   ) {
-    this.key = decodeKey(key);
-    this.token = token;
+    this.token = response.token;
     this.#transport = transport;
     this.#lease = lease;
-    onAbort(lease.lost, () => this.#lost.abort(new LockLost(`the lock "${name}" is lost: its ${lease.lost.reason.message}`)));
-    untilGone(transport, this.key, lease.ended, { revision, clusterId: cluster_id, created: token }).then(
-      () => lease.lose("no longer has the lock's key"),
-      (error) => lease.lose(`was given up, because the lock's key cannot be watched: ${error.message}`),
-    );
+    this.#endsWithKey = endsWithKey;
+    this.#storedKey = decodeKey(response.key);
+    onAbort(lease.lost, () => this.#lose(`its ${lease.lost.reason.message}`));
+    const alarm = new Alarm(bootTime() + WATCH_AFTER, () => this.#watchKey(response));
+    onAbort(lease.ended, () => alarm.cancel());
   }
 
   /** Aborts with `LockLost` when the lock's key is deleted or its lease is lost. Pass it to the work that needs the lock. */
@@ -55,9 +65,9 @@ export class Lock {
     return this.#lost.signal;
   }
 
-  /** A condition for `transact`. The cluster evaluates it, so it also stops a holder that was paused. */
+  /** A condition for `transact`, in any scope. The cluster evaluates it, so it also stops a holder that was paused. */
   get fence(): txn.Condition {
-    return txn.created(this.key, "==", this.token);
+    return { ...txn.created(this.#storedKey, "==", this.token), isAbsolute: true };
   }
 
   /** Throws `LockLost` unless the lock is still held, as far as this client knows. It makes no call. */
@@ -74,109 +84,53 @@ export class Lock {
    * `OutcomeUnknown`, and the lock expires after its time to live. It does not throw for a lock that was already lost.
    */
   async release(): Promise<void> {
-    const isRevoked = await this.#lease.release((timeout) => {
-      this.#deletion = this.#deleteKey(timeout);
+    const isRevoked = await this.#lease.release((deadline) => {
+      this.#deletion = this.#deleteKey(deadline);
       return this.#deletion;
     });
-    const failure = await this.#deletion;
+    await this.#deletion;
+    const failure = this.#failure;
     if (!failure || isRevoked) return;
     const message = `could not release the lock "${this.name}", which expires after its time to live: ${failure.message}`;
     throw failure instanceof OutcomeUnknown ? new OutcomeUnknown(message) : new Unavailable(message);
   }
 
-  /** Returns its error, so that the lease's revocation still follows. */
-  async #deleteKey(timeout: number): Promise<Error | undefined> {
-    const lose = (why: string) => this.#lost.abort(new LockLost(`the lock "${this.name}" is lost: ${why}`));
+  /** Ends a block as `withLock` does: it releases the lock, and throws `LockLost` if that was lost, or no member confirms the release. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    // A release that fails aborts `lost`.
+    await this.release().catch(ignore);
+    this.lost.throwIfAborted();
+  }
+
+  #lose(why: string): void {
+    this.#lost.abort(new LockLost(`the lock "${this.name}" is lost: ${why}`));
+  }
+
+  #watchKey({ revision, cluster_id: clusterId }: LockResponse): void {
+    const lease = this.#lease;
+    untilGone(this.#transport, this.#storedKey, lease.ended, { revision, clusterId, created: this.token }).then(
+      () => lease.lose("no longer has the lock's key"),
+      (error) => lease.lose(`was given up, because the lock's key cannot be watched: ${error.message}`),
+    );
+  }
+
+  /** Returns whether the lease has ended with the key. It never throws, so that the lease's revocation still follows. */
+  async #deleteKey(deadline: number): Promise<boolean> {
+    const key = encodeBytes(this.#storedKey);
     // The watch may not have reported a deletion yet. In the session, a repeated request gets the first answer.
-    const request = { compare: [this.fence], operations: [txn.delete(this.key)] };
+    const request = { compare: [{ key, created: this.token }], operations: [{ delete_range: { key } }] };
     try {
-      const { succeeded } = await this.#transport.write<{ succeeded: boolean }>("/v1/kv/transact", request, {}, timeout);
-      if (!succeeded) lose("its key was deleted before the release");
-      return undefined;
+      const { succeeded } = await this.#transport.release<{ succeeded: boolean }>(
+        TRANSACT,
+        request,
+        new Retry(deadline, undefined, "write"),
+      );
+      if (!succeeded) this.#lose("its key was deleted before the release");
+      return succeeded && this.#endsWithKey;
     } catch (error) {
-      lose(`no member confirmed that it was held until the release: ${(error as Error).message}`);
-      return error as Error;
+      this.#failure = error as Error;
+      this.#lose(`no member confirmed that it was held until the release: ${this.#failure.message}`);
+      return false;
     }
-  }
-}
-
-/** One call's wait for a lock. */
-export class Waiter {
-  readonly #scope: AbortController;
-  readonly #until: number;
-  #timer: NodeJS.Timeout | undefined;
-  /** Why the lock is not free. Once a member has told the waiter, it outlasts any outage. */
-  #obstacle: string | undefined;
-
-  constructor(
-    private readonly transport: Transport,
-    private readonly name: string,
-    private readonly options: LockOptions,
-  ) {
-    const { wait = Infinity } = options;
-    if (typeof name !== "string" || !name) throw new TypeError("a lock needs a name");
-    if (!(wait >= 0)) throw new RangeError(`wait must be a number of seconds, not ${wait}`);
-    this.#until = performance.now() + wait * 1000;
-    this.#scope = childOf(options.signal, transport.closing);
-  }
-
-  get #timeout(): number {
-    return this.#obstacle ? Infinity : this.transport.timeout;
-  }
-
-  async acquire(): Promise<Lock> {
-    try {
-      for (;;) {
-        const lease = await Lease.grant(this.transport, this.options.ttl ?? 10, this.#scope.signal, this.#timeout);
-        try {
-          return await this.#queue(lease);
-        } catch (error) {
-          await lease.release();
-          this.#scope.signal.throwIfAborted();
-          // A waiter that loses its place, as in a long outage, joins the queue again.
-          const hasLostPlace = error instanceof LeaseLost || (error instanceof Refused && error.code === "NOT_FOUND");
-          if (!hasLostPlace) throw error;
-        }
-      }
-    } finally {
-      clearTimeout(this.#timer);
-      this.#scope.abort();
-    }
-  }
-
-  async #queue(lease: Lease): Promise<Lock> {
-    const { transport, name } = this;
-    const scope = childOf(this.#scope.signal, lease.ended);
-    const { signal } = scope;
-    try {
-      const request = { name: encodeBytes(name), lease: String(lease.id), value: encodeValue(this.options.value ?? "") };
-      const began = performance.now();
-      let token: number | undefined;
-      // A repeated call with the same lease keeps the place in the queue.
-      for (let breaks = 0; ; breaks++) {
-        const chunks = await transport.call<AsyncIterable<string>>(LOCK, request, new Retry(began + this.#timeout, signal, "wait"));
-        for await (const response of messages<LockResponse>(chunks)) {
-          lease.check();
-          signal.throwIfAborted();
-          // An event stream cannot end with NOT_FOUND. If the key was deleted, the repeated call has created another.
-          token ??= response.token;
-          if (response.token !== token) throw new LeaseLost(`the key of lease ${lease.id} was deleted`);
-          if (response.held) return new Lock(transport, lease, name, response);
-          this.#noteObstacle(response.obstacle);
-        }
-        await sleep(backoff(breaks), signal);
-      }
-    } finally {
-      scope.abort();
-    }
-  }
-
-  #noteObstacle(named: string | undefined): void {
-    const obstacle = named || `another client holds the lock "${this.name}"`;
-    if (performance.now() >= this.#until) throw new LockTimeout(obstacle);
-    if (named && obstacle !== this.#obstacle) this.transport.warn(obstacle);
-    this.#obstacle = obstacle;
-    if (this.#until === Infinity) return;
-    this.#timer ??= after(this.#until - performance.now(), () => this.#scope.abort(new LockTimeout(this.#obstacle)));
   }
 }

@@ -1,8 +1,8 @@
 import { LeaseLost } from "./errors.js";
+import { encodeExpiry } from "./expiry.js";
 import { Lease } from "./lease.js";
 import type { Transport } from "./transport.js";
-import * as txn from "./txn.js";
-import type { Data, NewValue } from "./values.js";
+import { encodeBytes, type WireValue } from "./values.js";
 import { type CallOptions, childOf, ignore, sleep } from "./waiting.js";
 import { untilGone } from "./watch.js";
 
@@ -10,17 +10,25 @@ import { untilGone } from "./watch.js";
 export interface Registration {
   /** Deletes the key, unless another client has overwritten it. */
   close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
-export async function register(transport: Transport, key: Data, value: NewValue, ttl: number, options: CallOptions): Promise<Registration> {
+export async function register(
+  transport: Transport,
+  key: string,
+  value: WireValue,
+  ttl: number,
+  options: CallOptions,
+): Promise<Registration> {
   const scope = childOf(options.signal, transport.closing);
   const { signal } = scope;
   let lease: Lease | undefined;
 
-  async function publish(timeout: number): Promise<void> {
+  async function publish(timeout: number | undefined): Promise<void> {
     // A lost lease is left to expire. If it still has the key, the key moves to the new lease without a gap.
-    if (!lease || lease.ended.aborted) lease = await Lease.grant(transport, ttl, signal, timeout);
-    await transport.write("/v1/kv/set", txn.set(key, value, { lease }).set, { signal }, timeout);
+    if (!lease || lease.ended.aborted) lease = await Lease.grant(transport, ttl, { signal, timeout });
+    const request = { key: encodeBytes(key), value, ...encodeExpiry({ lease }) };
+    await transport.write("/v1/kv/set", request, transport.retry({ signal, timeout }, "write"));
   }
 
   async function maintain(): Promise<void> {
@@ -44,17 +52,16 @@ export async function register(transport: Transport, key: Data, value: NewValue,
   }
 
   try {
-    await publish(transport.timeout);
+    await publish(options.timeout);
   } catch (error) {
     scope.abort();
     await lease?.release();
     throw error;
   }
   const maintained = maintain();
-  return {
-    close() {
-      scope.abort();
-      return maintained;
-    },
-  };
+  function close(): Promise<void> {
+    scope.abort();
+    return maintained;
+  }
+  return { close, [Symbol.asyncDispose]: close };
 }

@@ -1,9 +1,11 @@
 // The rules for repeating a call (docs/use/clients.md).
 
+import { now } from "./clock.js";
+import type { Connection } from "./connection.js";
 import { OutcomeUnknown, Refused, SwiftwaterError, Unavailable } from "./errors.js";
 import { within } from "./waiting.js";
 
-const BROKEN = ["UNAVAILABLE", "UNKNOWN", "INTERNAL", "DEADLINE_EXCEEDED", "SILENT"];
+const BROKEN = ["UNAVAILABLE", "UNKNOWN", "INTERNAL", "DEADLINE_EXCEEDED", "SILENT", "LATE"];
 // A session records these answers, so they hold for all attempts (RequestId in kv.proto).
 const RECORDED = ["FAILED_PRECONDITION", "NOT_FOUND", "OUT_OF_RANGE"];
 const OVERLOAD = ["tooManyWaiting", "atLimit", "rateLimited", "tooManySignIns"];
@@ -15,7 +17,7 @@ const NO_ROUTE =
 
 export type ErrorBody = { code?: unknown; message?: string; not_applied?: boolean; reason?: string; session_expired?: boolean };
 
-/** The end of one attempt. `code` is a gRPC status, or "NO_ROUTE", "OVERLOADED", "SESSION_EXPIRED", "SILENT" or "TLS". */
+/** The end of one attempt. `code` is a gRPC status, or "LATE", "NO_ROUTE", "OVERLOADED", "SESSION_EXPIRED", "SILENT" or "TLS". */
 export class Failure extends Error {
   constructor(
     readonly address: string,
@@ -53,29 +55,42 @@ export class Failure extends Error {
 export class Retry {
   /** Milliseconds for which one attempt may be silent. A member that works answers within five seconds. */
   patience = 10_000;
-  /** When the latest attempt began. */
+  /** Of a read, as the API names it. */
+  consistency: string | undefined;
+  /** The call may share a request with others. */
+  mayGather = false;
+  /** The caller has another way, so a member that does not know the call ends it at once. */
+  isOptional = false;
+  /** The call gets one attempt, and only on this connection. */
+  pinned: Connection | undefined;
+  traceparent: string | undefined;
+  /** When the first attempt began, and the latest. */
+  firstSentAt = 0;
   sentAt = 0;
+  /** Of a write in a session. */
+  requestId: object | undefined;
   /** An attempt may have been applied. */
   isInDoubt = false;
+  answeredOn: Connection | undefined;
   #failures: Map<string, Failure> | undefined;
 
   constructor(
     readonly deadline: number,
-    readonly signal?: AbortSignal,
+    public signal?: AbortSignal,
     readonly kind: "read" | "write" | "wait" = "read",
   ) {}
 
   /** Throws if the call is aborted or out of time. */
   check(): void {
     this.signal?.throwIfAborted();
-    if (performance.now() < this.deadline) return;
+    if (now() < this.deadline) return;
     const reasons = Array.from(this.#failures?.values() ?? [], (failure) => `; ${failure.address}: ${failure.message}`);
     throw new Unavailable(`no member served the call in time${reasons.join("")}`);
   }
 
   /** Gives undefined at the deadline. */
   wait<T>(promise: Promise<T>): Promise<T | undefined> {
-    return within(promise, this.deadline - performance.now(), this.signal);
+    return within(promise, this.deadline - now(), this.signal);
   }
 
   /** Decides where the next attempt goes, or throws the error that ends the call. The client has so many `endpoints`. */
@@ -83,15 +98,18 @@ export class Retry {
     const { address, code, message } = failure;
     this.#failures ??= new Map();
     const isRepeated = this.#failures.has(address);
-    if (code !== "SILENT" || !isRepeated) this.#failures.set(address, failure);
+    if ((code !== "SILENT" && code !== "LATE") || !isRepeated) this.#failures.set(address, failure);
     // A transaction whose results are too large is applied, too. Any other refusal rules this attempt out.
     const mayBeApplied = !failure.isUnapplied && (BROKEN.includes(code) || code === "RESOURCE_EXHAUSTED");
-    if (mayBeApplied && this.kind === "write") this.isInDoubt = true;
+    if (mayBeApplied) this.isInDoubt = true;
+    // A short deadline says nothing about the member. The connection adds up such waits.
+    if (code === "LATE") return "stay";
     // Each member enforces a rate by itself, so moving on would evade it. But a member may have no room for a waiter for hours.
     if (code === "OVERLOADED") return this.kind === "wait" && failure.reason !== "rateLimited" ? "leave" : "stay";
     // Without this, a slow link would never finish an attempt.
     if (code === "SILENT") this.patience *= 2;
     if (BROKEN.includes(code)) return "leave";
+    if (code === "NO_ROUTE" && this.isOptional) throw new Refused(`${address}: ${message}`, "UNIMPLEMENTED");
     if (code === "TLS" || code === "NO_ROUTE") {
       const failsEverywhere = isRepeated && [...this.#failures.values()].every((each) => each.code === code);
       // Calls share the connection, so this one may have missed a newer member that is down.
@@ -105,7 +123,8 @@ export class Retry {
 
   /** The error for the caller. */
   final(error: unknown): unknown {
-    const isUnknown = this.isInDoubt && error instanceof SwiftwaterError && error !== this.signal?.reason;
+    const mayHaveWritten = this.isInDoubt && this.kind === "write";
+    const isUnknown = mayHaveWritten && error instanceof SwiftwaterError && error !== this.signal?.reason;
     return isUnknown ? new OutcomeUnknown(`the write may or may not have been applied: ${error.message}`) : error;
   }
 }

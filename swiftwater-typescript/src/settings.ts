@@ -20,10 +20,21 @@ export interface Endpoint {
   certificates: Certificates | undefined;
 }
 
-/** The command line's variables. An empty one counts as unset. */
-export function environment(): Settings & { endpoints: string } {
-  const read = (name: string) => process.env[`SWIFTWATER_${name}`] || undefined;
-  return { endpoints: read("ENDPOINTS") ?? "127.0.0.1:7401", ca: read("CA"), cert: read("CERT"), key: read("KEY"), token: read("TOKEN") };
+/** Completes the settings from the command line's variables. An empty one is refused, except for the token. */
+export function environment(given: Settings): Settings & { endpoints: string } {
+  function read(name: string): string | undefined {
+    const value = process.env[name];
+    if (value?.trim() === "") throw new TypeError(`${name} is empty; give it a value, or unset it`);
+    return value;
+  }
+  return {
+    ...given,
+    endpoints: read("SWIFTWATER_ENDPOINTS") ?? "127.0.0.1:7401",
+    ca: given.ca ?? read("SWIFTWATER_CA"),
+    cert: given.cert ?? read("SWIFTWATER_CERT"),
+    key: given.key ?? read("SWIFTWATER_KEY"),
+    token: given.token ?? process.env.SWIFTWATER_TOKEN,
+  };
 }
 
 export function parseEndpoints(list: string | readonly string[], settings: Settings, warn: (message: string) => void): Endpoint[] {
@@ -33,6 +44,9 @@ export function parseEndpoints(list: string | readonly string[], settings: Setti
   if (texts.length === 0) throw new TypeError("a client needs at least one endpoint");
   // The message below would quote the password.
   if (texts.some((text) => text.includes("@"))) throw new TypeError("an endpoint must be HOST:PORT; pass user and password as settings");
+  // An unset variable must not turn TLS off.
+  const empty = (["ca", "cert", "key"] as const).find((name) => settings[name] === "");
+  if (empty) throw new TypeError(`${empty} is empty; name a PEM file, or leave it out`);
   const hasFiles = settings.ca || settings.cert || settings.key;
   const certificates = hasFiles || texts.some((text) => text.startsWith("https://")) ? new Certificates(settings, warn) : undefined;
   return texts.map((text) => {

@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { after } from "./clock.js";
 import { SwiftwaterError } from "./errors.js";
 
 export interface Cluster {
@@ -29,6 +30,7 @@ export interface Cluster {
   restart(name: string): Promise<void>;
   /** Ends the members, and removes their directory. */
   close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 interface Started {
@@ -64,6 +66,7 @@ export async function startCluster(options: { members?: number } = {}): Promise<
     resume: order("resume"),
     restart: order("restart"),
     close: () => up.close(),
+    [Symbol.asyncDispose]: () => up.close(),
   };
 }
 
@@ -121,6 +124,5 @@ class Up {
 }
 
 function keepingAlive<T>(promise: Promise<T>): Promise<T> {
-  const timer = setInterval(() => {}, 60_000);
-  return promise.finally(() => clearInterval(timer));
+  return promise.finally(after(Infinity, () => {}));
 }

@@ -1,16 +1,25 @@
-import { fireDueAlarms } from "./alarms.js";
+import { now } from "./clock.js";
 import { type Connection, SIGN_IN } from "./connection.js";
 import { Dialer } from "./dialer.js";
-import { LeaseLost, Refused, SwiftwaterError } from "./errors.js";
+import { LeaseLost, Refused, SwiftwaterError, Unavailable } from "./errors.js";
 import { Gatherer } from "./gather.js";
+import { Queue } from "./queue.js";
 import { Failure, Retry } from "./retry.js";
 import { Session } from "./session.js";
 import { parseEndpoints, parseToken, type Settings } from "./settings.js";
+import { currentTraceparent } from "./tracing.js";
 import { toJSON } from "./values.js";
-import { backoff, type CallOptions, sleep, within } from "./waiting.js";
+import { backoff, type CallOptions, ignore, sleep, within } from "./waiting.js";
 
 /** Milliseconds for which a caller waits for a lease's revocation. */
 export const CLEANUP_LIMIT = 5000;
+// The part of that time in which `close` lets pending writes finish.
+const DRAIN_LIMIT = 2000;
+
+function checkedTimeout(seconds: number): number {
+  if (!(seconds > 0)) throw new RangeError(`timeout must be a positive number of seconds, not ${seconds}`);
+  return seconds * 1000;
+}
 
 /** A value that one call fetches for all. If that call gives up, another takes over. */
 class Shared<T> {
@@ -57,22 +66,25 @@ export class Transport {
   readonly #gatherer = new Gatherer();
   readonly #login: object | undefined;
   readonly #token = new Shared((retry) => this.#signIn(retry));
-  readonly #session = new Shared(async (retry) => {
-    return new Session((await this.call<{ session_id: string }>("/v1/cluster/open-session", {}, retry)).session_id);
-  });
+  readonly #session = new Shared((retry) => this.#openSession(retry));
+  readonly #releases = new Shared((retry) => this.#openSession(retry));
+  readonly #reads = new Queue();
+  /** These must not wait behind reads that find no quorum. */
+  readonly #localReads = new Queue();
+  #pendingWrites = 0;
+  #onDrained = ignore;
 
   constructor(endpoints: string | readonly string[], settings: Settings) {
     const { timeout = 30, user, password, token = "" } = settings;
-    if (!(timeout > 0)) throw new RangeError(`timeout must be a positive number of seconds, not ${timeout}`);
     if ((user === undefined) !== (password === undefined)) throw new TypeError("user and password must be given together");
-    this.timeout = timeout * 1000;
+    this.timeout = checkedTimeout(timeout);
     this.warn = settings.onWarning ?? ((message) => process.emitWarning(message, "SwiftwaterWarning"));
     this.#dialer = new Dialer(parseEndpoints(endpoints, settings, this.warn), this.#closed.signal, this.warn);
     if (user === undefined) this.#token.value = parseToken(token);
     else this.#login = { user, password };
   }
 
-  /** Aborts when `close` begins. Calls still work until the leases are revoked. */
+  /** Aborts when `close` begins. Calls that have begun still work until the leases are revoked. */
   get closing(): AbortSignal {
     return this.#closing.signal;
   }
@@ -84,15 +96,47 @@ export class Transport {
 
   async #close(): Promise<void> {
     this.#closing.abort(new SwiftwaterError("the client is closed"));
-    await within(Promise.all(Array.from(this.cleanups, (cleanup) => cleanup())), CLEANUP_LIMIT);
+    const deadline = now() + CLEANUP_LIMIT;
+    // A write that was made under a lock should arrive before the release.
+    if (this.#pendingWrites > 0) {
+      const drained = new Promise<void>((resolve) => {
+        this.#onDrained = resolve;
+      });
+      await within(drained, DRAIN_LIMIT);
+    }
+    await within(Promise.all(Array.from(this.cleanups, (cleanup) => cleanup())), deadline - now());
     this.#closed.abort(this.closing.reason);
   }
 
-  retry({ signal }: CallOptions = {}, kind?: Retry["kind"]): Retry {
-    return new Retry(performance.now() + this.timeout, signal, kind);
+  /** In milliseconds. */
+  timeoutOf({ timeout }: CallOptions): number {
+    return timeout === undefined ? this.timeout : checkedTimeout(timeout);
   }
 
-  /** Without a request, or for `LOCK`, it opens an event stream. */
+  /** Begins a call of the program's. */
+  retry(options: CallOptions, kind?: Retry["kind"]): Retry {
+    this.closing.throwIfAborted();
+    const retry = new Retry(now() + this.timeoutOf(options), options.signal, kind);
+    retry.traceparent = currentTraceparent();
+    return retry;
+  }
+
+  /** Makes a call that is harmless to repeat, once it has its turn. */
+  read<T>(path: string, request: object, retry: Retry): Promise<T> {
+    return (retry.consistency === "LOCAL" ? this.#localReads : this.#reads).run(retry, () => this.call<T>(path, request, retry));
+  }
+
+  /** Makes a call in the client's session, once that has room. */
+  write<T>(path: string, request: object, retry: Retry): Promise<T> {
+    return this.#writeIn(this.#session, path, request, retry);
+  }
+
+  /** Like `write`, but it waits only behind other releases. */
+  release<T>(path: string, request: object, retry: Retry): Promise<T> {
+    return this.#writeIn(this.#releases, path, request, retry);
+  }
+
+  /** Waits in no queue. Without a request, or for `LOCK`, it opens an event stream. */
   async call<T>(path: string, request: object | undefined, retry: Retry): Promise<T> {
     const body = request && toJSON(request);
     let hasNewToken = false;
@@ -100,17 +144,17 @@ export class Transport {
       for (let failures = 1; ; failures++) {
         this.#closed.signal.throwIfAborted();
         retry.check();
+        if (retry.pinned && (failures > 1 || !retry.pinned.isUsable)) throw new Unavailable("the connection did not serve the call");
         const token = path === SIGN_IN ? "" : (this.#token.value ?? (await this.#token.get(retry)));
         let connection: Connection | undefined;
         try {
-          connection = this.#dialer.current ?? (await retry.wait(this.#dialer.dial()));
+          connection = retry.pinned ?? this.#dialer.current ?? (await retry.wait(this.#dialer.dial()));
           if (!connection?.isUsable) continue;
-          // The signal may depend on a lease whose timer is late, also through `AbortSignal.any`.
-          if (retry.signal) fireDueAlarms();
-          retry.signal?.throwIfAborted();
-          retry.sentAt = performance.now();
+          retry.sentAt = now();
+          retry.firstSentAt ||= retry.sentAt;
           const response = await this.#gatherer.send<T>(connection, path, body, token, retry);
           this.#dialer.noteSuccess();
+          retry.answeredOn = connection;
           return response;
         } catch (failure) {
           retry.signal?.throwIfAborted();
@@ -120,7 +164,7 @@ export class Transport {
           if (hasNewToken) this.#token.discard(token);
           else if (retry.judge(failure, this.#dialer.endpointCount) === "leave") connection?.retire();
           // The dialer pauses between connections, but other calls that succeed reset its pause.
-          if (connection) await sleep(Math.min(backoff(failures), retry.deadline - performance.now()), retry.signal);
+          if (connection) await sleep(Math.min(backoff(failures), retry.deadline - now()), retry.signal, this.#closed.signal);
         }
       }
     } catch (error) {
@@ -128,20 +172,29 @@ export class Transport {
     }
   }
 
-  async write<T>(path: string, request: object, options?: CallOptions, timeout = this.timeout): Promise<T> {
-    const retry = new Retry(performance.now() + timeout, options?.signal, "write");
-    for (;;) {
-      const session = this.#session.value ?? (await this.#session.get(retry));
-      try {
-        return await session.number(retry, (request_id) => this.call<T>(path, { ...request, request_id }, retry));
-      } catch (error) {
-        if (!(error instanceof Refused)) throw error;
-        // In a write, only a lease can be missing.
-        if (error.code === "NOT_FOUND") throw new LeaseLost(error.message);
-        if (error.code !== "SESSION_EXPIRED") throw error;
-        this.#session.discard(session);
+  async #writeIn<T>(shared: Shared<Session>, path: string, request: object, retry: Retry): Promise<T> {
+    if (shared.value?.mayHaveExpired) shared.discard(shared.value);
+    this.#pendingWrites++;
+    try {
+      for (;;) {
+        const session = shared.value ?? (await shared.get(retry));
+        try {
+          return await session.number(retry, (request_id) => this.call<T>(path, { ...request, request_id }, retry));
+        } catch (error) {
+          if (!(error instanceof Refused)) throw error;
+          // In a write, only a lease can be missing.
+          if (error.code === "NOT_FOUND") throw new LeaseLost(error.message);
+          if (error.code !== "SESSION_EXPIRED") throw error;
+          shared.discard(session);
+        }
       }
+    } finally {
+      if (--this.#pendingWrites === 0) this.#onDrained();
     }
+  }
+
+  async #openSession(retry: Retry): Promise<Session> {
+    return new Session((await this.call<{ session_id: string }>("/v1/cluster/open-session", {}, retry)).session_id);
   }
 
   async #signIn(retry: Retry): Promise<string> {

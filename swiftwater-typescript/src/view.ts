@@ -1,28 +1,34 @@
 // Two recipes that follow a prefix: the live view, and the observer of an election.
 
-import { type Last, optionsOf } from "./arguments.js";
-import { Compacted, Refused, SwiftwaterError, Unavailable } from "./errors.js";
+import { CALL, type Last, optionsOf } from "./arguments.js";
+import { now } from "./clock.js";
+import { Compacted, DecodeError, Refused, SwiftwaterError, Unavailable } from "./errors.js";
 import { list } from "./listing.js";
+import type { Namespace } from "./namespace.js";
 import type { Retry } from "./retry.js";
 import type { Transport } from "./transport.js";
-import { type Data, encodeBytes, type Value } from "./values.js";
+import { type Data, encodeBytes, type Value, type WireValue } from "./values.js";
 import { backoff, type CallOptions, childOf, ignore, sleep } from "./waiting.js";
-import { type Change, revisions } from "./watch.js";
+import { revisions, type WireChange } from "./watch.js";
 
-export interface ViewOptions extends CallOptions {
+export interface ViewOptions<V = Value> extends CallOptions {
   /** Runs after each listing, including the first, and after each revision that changes the view. */
-  onChange?: (view: View) => unknown;
+  onChange?: (view: View<V>) => unknown;
 }
 
-/** The keys under a prefix, always as of one revision. It keeps the process alive until it is closed. */
-export interface View extends ReadonlyMap<string, Value> {
+/**
+ * The keys under a prefix, always as of one revision. It keeps the process alive until it is closed. Reading a value that does not have the
+ * scope's format throws `DecodeError`.
+ */
+export interface View<V = Value> extends ReadonlyMap<string, V> {
   /** The revision of the latest listing or change. */
   readonly revision: number;
   /** True while the view keeps its last contents: after `close`, and from some seconds into an outage until its end. */
   readonly isCutOff: boolean;
-  /** Resolves once the view shows every write that was acknowledged before the call. It throws `Unavailable` after the client's timeout. */
+  /** Resolves once the view shows every write that was acknowledged before the call. It throws `Unavailable` after the timeout. */
   sync(options?: CallOptions): Promise<void>;
   close(): void;
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 /** One listing, and the watch that continues it. */
@@ -36,36 +42,37 @@ interface Round {
 }
 
 /** A listing comes with its `round`, and replaces all earlier keys. Any other update without changes reports progress. */
-type Update = { round?: Round; changes: Change[]; revision: number };
+type Update = { round?: Round; changes: WireChange[]; revision: number };
 type Progress = { revision: number; last_change: number; cluster_id: string };
 
 /** Yields a listing and then each revision, and lists again when the watch ends. `timeout` applies to the first listing. */
 async function* updates(
   transport: Transport,
-  prefix: Data,
+  prefix: string,
   signal: AbortSignal,
-  timeout: number,
+  timeout: number | undefined,
   setCutOff: (isCutOff: boolean) => void = ignore,
 ): AsyncGenerator<Update> {
   for (let failures = 0; ; failures++) {
-    const began = performance.now();
-    const after = await list(transport, prefix, { signal }, failures === 0 ? timeout : Infinity);
+    const began = now();
+    const { entries, ...after } = await list(transport, prefix, { signal, timeout: failures === 0 ? timeout : Infinity });
     const scope = childOf(signal);
     // A member without a quorum accepts a watch, but not a read.
     async function onBreak(): Promise<void> {
       scope.signal.throwIfAborted();
       setCutOff(true);
-      await list(transport, prefix, { limit: 1, keysOnly: true, signal: scope.signal }, Infinity);
+      await list(transport, prefix, { limit: 1, keysOnly: true, signal: scope.signal, timeout: Infinity });
     }
     try {
       setCutOff(false);
       const round = { began, clusterId: after.clusterId, through: after.revision, end: () => scope.abort() };
-      yield { round, changes: after, revision: after.revision };
+      // The round must not keep a second copy of all values.
+      yield { round, changes: entries.splice(0), revision: after.revision };
       for await (const { complete, through } of revisions(transport, prefix, { after, signal: scope.signal, onBreak })) {
         setCutOff(false);
         for (const changes of complete) {
           signal.throwIfAborted();
-          yield { changes, revision: (changes[0] as Change).revision };
+          yield { changes, revision: (changes[0] as WireChange).revision };
         }
         yield { changes: [], revision: through };
       }
@@ -85,9 +92,17 @@ function refuseChange(): never {
   throw new TypeError("a view is read-only: write through the client");
 }
 
-export class LiveView extends Map<string, Value> implements View {
+/** The map holds a `DecodeError` in the place of a value that did not decode. */
+function unwrap<V>(value: V): V {
+  if (value instanceof DecodeError) throw value;
+  return value;
+}
+
+/** @internal */
+export class LiveView<V> extends Map<string, V> implements View<V> {
   readonly #transport: Transport;
-  readonly #prefix: Data;
+  readonly #space: Namespace<V>;
+  readonly #prefix: string;
   readonly #scope: AbortController;
   /** Each wakes a call of `sync` after the next update. */
   readonly #sleepers = new Set<() => void>();
@@ -96,23 +111,24 @@ export class LiveView extends Map<string, Value> implements View {
   #revision = 0;
   #isCutOff = false;
 
-  private constructor(transport: Transport, prefix: Data, signal: AbortSignal | undefined) {
+  private constructor(transport: Transport, space: Namespace<V>, prefix: Data, signal: AbortSignal | undefined) {
     super();
     this.#transport = transport;
-    this.#prefix = prefix;
+    this.#space = space;
+    this.#prefix = space.key(prefix);
     this.#scope = childOf(signal, transport.closing);
   }
 
   /** Resolves after the first listing. */
-  static open(transport: Transport, prefix: Data, { signal, onChange }: ViewOptions): Promise<View> {
-    const view = new LiveView(transport, prefix, signal);
+  static open<V>(transport: Transport, space: Namespace<V>, prefix: Data, { signal, timeout, onChange }: ViewOptions<V>): Promise<View<V>> {
+    const view = new LiveView(transport, space, prefix, signal);
     return new Promise((resolve, reject) => {
       const notify = async () => {
         resolve(view);
         await onChange?.(view);
       };
       // A callback's error is an unhandled rejection, as in an event listener. It does not stop the view.
-      view.#follow(notify).catch((error) => {
+      view.#follow(notify, timeout).catch((error) => {
         view.close();
         reject(error);
       });
@@ -128,10 +144,11 @@ export class LiveView extends Map<string, Value> implements View {
   }
 
   async sync(...rest: Last): Promise<void> {
-    const scope = childOf(optionsOf("sync", rest, "signal").signal, this.#scope.signal);
-    const retry = this.#transport.retry({ signal: scope.signal });
-    const calledAt = performance.now();
+    const { signal, timeout } = optionsOf("sync", rest, ...CALL);
+    const scope = childOf(signal, this.#scope.signal);
+    const calledAt = now();
     try {
+      const retry = this.#transport.retry({ signal: scope.signal, timeout });
       // A listing that began after the call has all earlier writes.
       do {
         if (await this.#catchUp(this.#round, retry)) return;
@@ -143,6 +160,32 @@ export class LiveView extends Map<string, Value> implements View {
 
   close(): void {
     this.#scope.abort(new SwiftwaterError(`the view of "${this.#prefix}" is closed; open a new one`));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close();
+  }
+
+  override get(key: string): V | undefined {
+    return unwrap(super.get(key));
+  }
+
+  override *entries(): Generator<[string, V], undefined> {
+    for (const [key, value] of super.entries()) yield [key, unwrap(value)];
+  }
+
+  override *values(): Generator<V, undefined> {
+    for (const value of super.values()) yield unwrap(value);
+  }
+
+  override [Symbol.iterator](): Generator<[string, V], undefined> {
+    return this.entries();
+  }
+
+  override forEach(visit: (value: V, key: string, map: Map<string, V>) => void, thisArgument?: unknown): void {
+    super.forEach((value, key) => {
+      visit.call(thisArgument, unwrap(value), key, this);
+    });
   }
 
   override set(): never {
@@ -160,7 +203,7 @@ export class LiveView extends Map<string, Value> implements View {
   /** Returns false if the next round begins first. */
   async #catchUp(round: Round, retry: Retry): Promise<boolean> {
     const request = { prefix: encodeBytes(this.#prefix), after_revision: round.through };
-    const progress = await this.#transport.call<Progress>("/v1/kv/progress", request, retry).catch((error) => {
+    const progress = await this.#transport.read<Progress>("/v1/kv/progress", request, retry).catch((error) => {
       if (!(error instanceof Refused && error.code === "OUT_OF_RANGE")) throw error;
     });
     // The history is compacted, or the store was replaced. The watch may never notice a compaction.
@@ -175,7 +218,7 @@ export class LiveView extends Map<string, Value> implements View {
   }
 
   async #nextUpdate(retry: Retry): Promise<void> {
-    if (performance.now() >= retry.deadline) {
+    if (now() >= retry.deadline) {
       throw new Unavailable(`the view of "${this.#prefix}" did not catch up in time; try again, or raise timeout`);
     }
     let wake = ignore;
@@ -189,9 +232,10 @@ export class LiveView extends Map<string, Value> implements View {
   /** Returns whether the update was more than a report of progress. */
   #apply({ round, changes, revision }: Update): boolean {
     if (round) super.clear();
-    for (const { key, value } of changes) {
-      if (value === undefined) super.delete(key);
-      else super.set(key, value);
+    for (const change of changes) {
+      const key = this.#space.relative(change.key);
+      if (change.value) super.set(key, this.#decode(key, change.value));
+      else super.delete(key);
     }
     this.#round = round ?? this.#round;
     this.#round.through = Math.max(this.#round.through, revision);
@@ -201,7 +245,15 @@ export class LiveView extends Map<string, Value> implements View {
     return true;
   }
 
-  async #follow(notify: () => void): Promise<never> {
+  #decode(key: string, value: WireValue): V {
+    try {
+      return this.#space.decode(key, value) as V;
+    } catch (error) {
+      return error as V;
+    }
+  }
+
+  async #follow(notify: () => void, timeout: number | undefined): Promise<never> {
     const transport = this.#transport;
     const prefix = this.#prefix;
     const { signal } = this.#scope;
@@ -211,7 +263,7 @@ export class LiveView extends Map<string, Value> implements View {
     let hasListed = false;
     for (;;) {
       try {
-        for await (const update of updates(transport, prefix, signal, hasListed ? Infinity : transport.timeout, setCutOff)) {
+        for await (const update of updates(transport, prefix, signal, hasListed ? Infinity : timeout, setCutOff)) {
           hasListed = true;
           if (this.#apply(update)) notify();
         }
@@ -225,21 +277,27 @@ export class LiveView extends Map<string, Value> implements View {
   }
 }
 
-export async function* observe(transport: Transport, name: string, options: CallOptions): AsyncGenerator<Value | undefined, void> {
+export async function* observe<V>(
+  transport: Transport,
+  space: Namespace<V>,
+  name: string,
+  options: CallOptions,
+): AsyncGenerator<V | undefined, void> {
   const scope = childOf(options.signal, transport.closing);
   // The oldest key comes first: a listing is sorted once, and each later key is the newest.
-  const queue = new Map<string, Change>();
+  const queue = new Map<string, WireChange>();
   let reported: string | undefined;
   try {
-    for await (const { round, changes } of updates(transport, `${name}/`, scope.signal, transport.timeout)) {
+    for await (const { round, changes } of updates(transport, space.key(`${name}/`), scope.signal, options.timeout)) {
       if (round) queue.clear();
-      for (const change of changes.sort((a, b) => a.created - b.created)) {
-        if (queue.get(change.key)?.created !== change.created) queue.delete(change.key);
-        if (change.value !== undefined) queue.set(change.key, change);
+      for (const change of changes.sort((a, b) => (a.created ?? 0) - (b.created ?? 0))) {
+        const key = space.relative(change.key);
+        if (queue.get(key)?.created !== change.created) queue.delete(key);
+        if (change.value) queue.set(key, change);
       }
-      const [leader] = queue.values();
-      const current = `${leader?.revision} ${leader?.key}`;
-      if (current !== reported) yield leader?.value;
+      const [[key, leader] = [""]] = queue;
+      const current = `${leader?.revision} ${key}`;
+      if (current !== reported) yield space.decode(key, leader?.value);
       reported = current;
     }
   } catch (error) {

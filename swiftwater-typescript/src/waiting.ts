@@ -1,16 +1,15 @@
-// Waits that end with a signal or at a deadline. Inside the package, times are milliseconds of `performance.now()`.
+// Waits that end with a signal or at a deadline. Inside the package, times are milliseconds of `now()`.
+
+import { after } from "./clock.js";
 
 export interface CallOptions {
   /** Ends the call with the signal's reason. An aborted write may still be applied. */
   signal?: AbortSignal | undefined;
+  /** Seconds for which this call tries the members, in place of the client's `timeout`. */
+  timeout?: number | undefined;
 }
 
 export function ignore(): void {}
-
-/** Like `setTimeout`, which would fire at once after a delay of more than 24 days. */
-export function after(delay: number, action: () => void): NodeJS.Timeout {
-  return setTimeout(action, Math.max(0, Math.min(delay, 2 ** 31 - 1)));
-}
 
 // Any number of calls may share a signal, whose own list of listeners is searched at each change.
 const listeners = new WeakMap<AbortSignal, Set<() => void>>();
@@ -47,21 +46,19 @@ export function childOf(...parents: (AbortSignal | undefined)[]): AbortControlle
 }
 
 /** Gives the promise's result, or undefined after `limit`. */
-export function within<T>(promise: Promise<T>, limit: number, signal?: AbortSignal): Promise<T | undefined> {
-  let timer: NodeJS.Timeout;
-  let forget = ignore;
+export function within<T>(promise: Promise<T>, limit: number, ...signals: (AbortSignal | undefined)[]): Promise<T | undefined> {
+  const cleanups: (() => void)[] = [];
   return new Promise<T | undefined>((resolve, reject) => {
-    timer = after(limit, () => resolve(undefined));
-    forget = onAbort(signal, () => reject(signal?.reason));
+    cleanups.push(after(limit, () => resolve(undefined)));
+    for (const signal of signals) cleanups.push(onAbort(signal, () => reject(signal?.reason)));
     promise.then(resolve, reject);
   }).finally(() => {
-    clearTimeout(timer);
-    forget();
+    for (const cleanup of cleanups) cleanup();
   });
 }
 
-export async function sleep(delay: number, signal?: AbortSignal): Promise<void> {
-  await within(new Promise(ignore), delay, signal);
+export async function sleep(delay: number, ...signals: (AbortSignal | undefined)[]): Promise<void> {
+  await within(new Promise(ignore), delay, ...signals);
 }
 
 /** A pause that doubles with each failure, to at most half a second. */

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from expect import eventually
-from manual_pages import blocks, page
+from manual_pages import all_pages, blocks, page
 from members import Daemon
 from npm_project import install_tarball
 from rig import ROOT, Rig, free_address
@@ -17,19 +17,32 @@ from tls import SecureCluster
 pytestmark = [pytest.mark.suite(seconds=90, needs=("tsc", "biome"), setup=("typescript",)), pytest.mark.cluster(members=1)]
 CALLS = ROOT / "Tests/typescript/calls.mjs"
 FAULTS = ROOT / "Tests/typescript/faults.mjs"
+EVERYDAY = ROOT / "Tests/typescript/everyday.mjs"
+SCOPES = ROOT / "Tests/typescript/scopes.mjs"
+TYPES = ROOT / "Tests/typescript/types.ts"
+RELEASED = ROOT / "Tests/typescript/manual-0.6.0.ts"
 DISCOVERY = ROOT / "Examples/typescript/discovery.ts"
 TOOL = ROOT / "scripts/typescript"
 
 
+def program_of(text: str) -> str:
+    """A page's blocks continue each other."""
+    return "".join(code for language in ("ts", "typescript", "js", "javascript") for code in blocks(text, language))
+
+
 @pytest.fixture(scope="module")
 def project():
-    """A folder outside the checkout, with the tarball installed and the examples compiled against it."""
+    """A folder outside the checkout, with the tarball installed. The examples of all pages, and types.ts, are compiled against it."""
     with Rig() as rig:
         install_tarball(rig, "1.2.3+4.05", {"type": "module"})
-        for path in CALLS, FAULTS, DISCOVERY:
+        for path in CALLS, FAULTS, EVERYDAY, SCOPES, TYPES, RELEASED, DISCOVERY:
             shutil.copy(path, rig.directory)
-        (rig.directory / "manual.ts").write_text(*blocks(page("use/typescript"), "ts"))
-        rig.run(TOOL, "tsc", "--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node", "discovery.ts", "manual.ts", status=0)
+        for number, path in enumerate(all_pages()):
+            if code := program_of(path.read_text()):
+                (rig.directory / ("manual.ts" if path.name == "typescript.md" else f"page-{number}.ts")).write_text(code)
+        sources = [path.name for path in rig.directory.glob("*.ts")]
+        options = "--strict", "--skipLibCheck", "--module", "nodenext", "--target", "es2022", "--types", "node"
+        rig.run(TOOL, "tsc", *options, *sources, status=0)
         yield rig.directory
 
 
@@ -85,15 +98,28 @@ def test_calls(project, shared, case):
     shared.run("node", project / CALLS.name, case, free_address(), env=settings(shared), status=0)
 
 
+@pytest.mark.parametrize("case", cases_of(EVERYDAY))
+def test_everyday(project, shared, case):
+    shared.run("node", project / EVERYDAY.name, case, free_address(), env=settings(shared), status=0)
+
+
+def test_random_calls_through_a_scope_agree_with_the_prefix_written_out(project, rig):
+    stores = [Daemon(rig, name).start() for name in ("scoped", "plain")]
+    endpoints = [store.wait_until_ready().endpoint for store in stores]
+    rig.run("node", project / SCOPES.name, os.environ.get("SWIFTWATER_SEED", "1"), *endpoints, status=0)
+
+
 @pytest.mark.parametrize("case", cases_of(FAULTS))
 def test_faults(project, shared, case):
     shared.run("node", project / FAULTS.name, case, env=settings(shared), status=0)
 
 
-def test_the_manuals_example_prints_its_comment(project, shared):
-    code = re.sub(r"127\.0\.0\.1:740\d", shared[0].endpoint, (project / "manual.js").read_text())
+@pytest.mark.parametrize("name", ["manual", RELEASED.stem])
+def test_the_manuals_example_prints_its_comments(project, shared, name):
+    code = re.sub(r"127\.0\.0\.1:740\d", shared[0].endpoint, (project / f"{name}.js").read_text())
     done = shared.run("node", "--input-type=module", input=code, cwd=project, status=0)
-    assert [done.stdout] == re.findall(r"// (.*\n)", code)
+    source = program_of(page("use/typescript")) if name == "manual" else RELEASED.read_text()
+    assert done.stdout.splitlines() == re.findall(r"console\.log.* // (.*)", source) != []
 
 
 def test_the_environment_gives_certificates_and_a_token(project):

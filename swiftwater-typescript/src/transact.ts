@@ -1,0 +1,110 @@
+// Runs the conditions and operations of `txn` in a scope.
+
+import type { Input } from "./formats.js";
+import { type Namespace, setDecoded } from "./namespace.js";
+import type { Transport } from "./transport.js";
+import type { Condition, Operation, RangeOperation } from "./txn.js";
+import { type Entry, encodeBytes, encodeKeys, type TextKeys, type Value, type WireEntry, type WireValue } from "./values.js";
+import type { CallOptions } from "./waiting.js";
+
+export const TRANSACT = "/v1/kv/transact";
+const READS = ["get", "strlen", "range"];
+const WRITES = ["set", "delete", "delete_range", "append", "increment"];
+
+/** Any operation for a scope with values of type `V`. */
+export type Step<V = Value> = Operation<Input<V>> | RangeOperation;
+
+export interface Transaction<V = Value, Otherwise = readonly Operation<Input<V>>[]> extends CallOptions {
+  when?: readonly Condition<Input<V>>[];
+  otherwise?: Otherwise;
+}
+
+export interface TransactionResult<Results = (Value | number | undefined)[], Succeeded = boolean> {
+  /** All conditions held. */
+  succeeded: Succeeded;
+  revision: number;
+  /** One for each operation of the branch that ran. */
+  results: Results;
+}
+
+type Result<V, S> = S extends RangeOperation ? Entry<V>[] : S extends { get: object } | { delete: object } ? V | undefined : number;
+type Branch<V, Steps, Succeeded> = TransactionResult<{ -readonly [I in keyof Steps]: Result<V, Steps[I]> }, Succeeded>;
+
+/** The result of each operation has its own type, unless the values are untyped and no operation is a range. */
+export type Outcome<V, Then, Otherwise = never> = [V, Value, Then | Otherwise] extends [Value, V, readonly Operation<unknown>[]]
+  ? TransactionResult
+  : Branch<V, Then, true> | ([Otherwise] extends [never] ? never : Branch<V, Otherwise, false>);
+
+type Fields = { key: string; keys: TextKeys; value?: unknown; limit?: number; startAfter?: string };
+type Answer = { value?: WireValue; previous?: WireValue; entries?: WireEntry[]; length: number; count: number };
+type Response = { succeeded: boolean; revision: number; results: Record<string, Answer>[] };
+
+export function encodeCondition(space: Namespace<unknown>, condition: Condition): object {
+  if (typeof condition?.key !== "string") throw new TypeError("transact: make each condition with txn, such as txn.absent(key)");
+  const { key, isAbsolute, ...fields } = condition;
+  return {
+    ...fields,
+    key: encodeBytes(isAbsolute ? key : space.key(key)),
+    value: "value" in fields ? space.encode(fields.value) : undefined,
+  };
+}
+
+function parse(step: unknown): [name: string, fields: Fields] {
+  const [first, ...others] = Object.entries<Fields>(Object(step));
+  const isKnown = first && (READS.includes(first[0]) || WRITES.includes(first[0]));
+  if (!isKnown || others.length > 0) throw new TypeError("transact: make each operation with txn, such as txn.get(key)");
+  return first;
+}
+
+function encodeStep(space: Namespace<unknown>, [name, fields]: [string, Fields]): object {
+  if (name === "range" || name === "delete_range") {
+    const { keys, limit, startAfter } = fields;
+    const after = startAfter === undefined ? undefined : encodeBytes(space.key(startAfter));
+    return { [name]: { ...encodeKeys(space.keys(keys)), limit, start_after: after } };
+  }
+  return { [name]: { ...fields, key: encodeBytes(space.key(fields.key)), value: name === "set" ? space.encode(fields.value) : undefined } };
+}
+
+function decodeResult(space: Namespace<unknown>, name: string, key: string, answer: Answer, revision: number): unknown {
+  switch (name) {
+    case "get":
+    case "delete":
+      return space.decode(key, answer.value ?? answer.previous);
+    case "range":
+      return (answer.entries ?? []).map((entry) => space.entry(entry));
+    case "set":
+      return revision;
+    case "delete_range":
+      return answer.count;
+    case "increment":
+      return answer.value;
+    default:
+      return answer.length;
+  }
+}
+
+export async function transact(
+  transport: Transport,
+  space: Namespace<unknown>,
+  operations: readonly unknown[],
+  options: Transaction<unknown, readonly unknown[]>,
+): Promise<TransactionResult<unknown[]>> {
+  const steps = operations.map(parse);
+  const otherwise = options.otherwise?.map(parse) ?? [];
+  const request = {
+    compare: options.when?.map((condition) => encodeCondition(space, condition)),
+    operations: steps.map((step) => encodeStep(space, step)),
+    otherwise: otherwise.map((step) => encodeStep(space, step)),
+  };
+  const isReadOnly = [...steps, ...otherwise].every(([name]) => READS.includes(name));
+  const response = isReadOnly
+    ? await transport.read<Response>(TRANSACT, request, transport.retry(options))
+    : await transport.write<Response>(TRANSACT, request, transport.retry(options, "write"));
+  const { succeeded, revision } = response;
+  // The transaction is committed by now, so a value that does not decode must not fail it.
+  const results: unknown[] = [];
+  for (const [place, [name, { key }]] of (succeeded ? steps : otherwise).entries()) {
+    setDecoded(results, place, () => decodeResult(space, name, key, response.results[place]?.[name] as Answer, revision));
+  }
+  return { succeeded, revision, results };
+}
