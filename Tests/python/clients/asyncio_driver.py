@@ -1,12 +1,15 @@
 """The driver of swiftwater.aio.Client. client_drivers.py has the protocol."""
 
 import asyncio
+import inspect
 import json
 import os
 import sys
+import time
 
+import python_driver as shared
 import swiftwater.aio
-from python_driver import claim_or_leave, entries_of, freeze, increment_options, lock_options, say, say_error, say_view
+from python_driver import arguments, deadline, entries_of, say
 
 
 async def transfer(tx, command):
@@ -15,108 +18,187 @@ async def transfer(tx, command):
 
 
 async def count_and_write(tx, command):
-    return claim_or_leave(tx, command, await tx.range(command["prefix"]))
+    return shared.claim_or_leave(tx, command, await tx.range(command["prefix"]))
+
+
+async def run_steps(tx, steps):
+    async def run(step):
+        result = getattr(tx, step["op"])(**arguments(step))
+        return await result if inspect.isawaitable(result) else result
+
+    async def detach(step):
+        asyncio.create_task(run(step)).add_done_callback(lambda task: task.cancelled() or task.exception())
+        await asyncio.sleep(0.2)
+
+    return [await (detach if step.get("detached") else run)(step) for step in steps]
 
 
 def release_on_next_loop(name):
     async def take():
         return await db.lock(name, ttl=600)
 
-    db = swiftwater.aio.Client(**json.loads(sys.argv[1]))
+    db = shared.connect(swiftwater.aio.Client)
     asyncio.run(asyncio.run(take()).release())
+
+
+def close_on_next_loop(key):
+    async def start():
+        await db.register(key, "", ttl=600)
+        watches.extend([await db.watch(key) for _ in range(20)])
+
+    async def use_another():
+        watches.clear()
+        async with shared.connect(swiftwater.aio.Client) as other:
+            await other.get(key)
+
+    db, watches = shared.connect(swiftwater.aio.Client), []
+    for step in start, db.close, use_another:
+        asyncio.run(step())
 
 
 class Driver:
     def __init__(self):
-        self.db = swiftwater.aio.Client(**json.loads(sys.argv[1]))
+        self.db = shared.connect(swiftwater.aio.Client)
         self.tasks, self.released, self.objects = {}, {}, {}
+        self.is_closed = False
 
     async def perform(self, command):
-        db, key = self.db, command.get("key")
+        db, key = shared.scope_for(self.db, command), command.get("key")
         match command["op"]:
-            case "get" | "exists" as op:
-                return await getattr(db, op)(key)
-            case "set" | "append" as op:
-                await getattr(db, op)(key, command["value"])
-            case "set_if_absent":
-                return await db.set_if_absent(key, command["value"])
-            case "increment" if command.get("in_transaction"):
-                return (await db.transact(swiftwater.txn.increment(**increment_options(command)))).results[0]
-            case "increment":
-                return await db.increment(**increment_options(command))
-            case "delete_prefix":
-                await db.delete_range(command["prefix"])
-            case "delete_all":
-                await db.delete_all()
-            case "watch":
-                async for change in db.watch(command["prefix"], from_revision=command["from"]):
-                    say(command, event="change", key=change.key, value=change.value, revision=change.revision)
-            case "view":
-                async with db.view(command["prefix"], on_change=lambda view: self.report(command, view)):
-                    await asyncio.Event().wait()
-            case "read_view":
-                return entries_of(self.objects[command["target"]])
-            case "sync_view":
-                await self.objects[command["target"]].sync()
-                return entries_of(self.objects[command["target"]])
+            case "set" | "increment" as op if command.get("in_transaction"):
+                results = (await db.transact(shared.operation(command), **deadline(command))).results
+                return results[0] if op == "increment" else None
+            case op if op in shared.PLAIN:
+                return await getattr(db, op)(**arguments(command))
+            case op if op in shared.SILENT:
+                await getattr(db, shared.SILENT[op])(**arguments(command))
+            case "ttl":
+                return shared.time_left(await db.ttl(**arguments(command)))
+            case "range":
+                return [[entry.key, entry.value] for entry in await db.range(**arguments(command))]
+            case "copy":
+                await db.set(command["target"], await db.get(command["source"]))
+            case "burst":
+                return await asyncio.gather(*map(self.outcome, command["calls"] * command.get("times", 1)))
             case "misplace":
                 await db.set(key, "misplaced", when=[swiftwater.txn.absent(key)])
+            case "atomically":
+                return await db.atomically(lambda tx: run_steps(tx, command["steps"]), **deadline(command))
             case "transfer":
                 await db.atomically(lambda tx: transfer(tx, command))
             case "claim" | "leave":
                 return await db.atomically(lambda tx: count_and_write(tx, command))
             case "release_on_next_loop":
                 await asyncio.to_thread(release_on_next_loop, command["name"])
-            case "observe":
-                async for value in db.observe(command["name"]):
-                    say(command, event="leader", value=value)
-            case "register":
-                await db.register(key, command["value"], ttl=command["ttl"])
-                say(command, event="registered")
-            case "lock":
-                await self.hold(command)
+            case "close_on_next_loop":
+                await asyncio.to_thread(close_on_next_loop, key)
+            case "describe":
+                return shared.describe(db)
             case "release":
                 self.released[command["target"]].set()
             case "cancel":
                 self.tasks[command["target"]].cancel()
             case "close":
+                self.is_closed = True
                 await db.close()
+            case _:
+                return await self.coordinate(db, command)
+
+    async def coordinate(self, db, command):
+        self.released[command.get("id")] = released = asyncio.Event()
+        match command["op"]:
+            case "watch":
+                if command.get("listed"):
+                    start = {"after": await db.range(command["prefix"])}
+                    say(command, event="listed")
+                    await released.wait()
+                else:
+                    start = {"from_revision": command["from"]}
+                async for change in db.watch(**arguments(command), **start):
+                    say(command, event="change", key=change.key, value=change.value, revision=change.revision)
+            case "view":
+                async with db.view(**arguments(command), on_change=lambda view: self.report(command, view)):
+                    await asyncio.Event().wait()
+            case "read_view":
+                return entries_of(self.objects[command["target"]])
+            case "sync_view":
+                await self.objects[command["target"]].sync(**deadline(command))
+                return entries_of(self.objects[command["target"]])
+            case "observe":
+                async for value in db.observe(**arguments(command)):
+                    say(command, event="leader", value=value)
+            case "register":
+                await db.register(**arguments(command))
+                say(command, event="registered")
+            case "lock":
+                await self.hold(db, command, released)
+            case op:
+                raise NotImplementedError(op)
 
     async def report(self, command, view):
         if command.get("syncs"):
             await view.sync()
-        await asyncio.sleep(say_view(command, view, self.objects))
+        await asyncio.sleep(shared.say_view(command, view, self.objects))
 
-    async def hold(self, command):
-        self.released[command["id"]] = released = asyncio.Event()
-        lock = self.objects.setdefault(command.get("object", command["id"]), self.db.lock(command["name"], **lock_options(command)))
+    async def hold(self, db, command, released):
+        lock = db.lock(**arguments(command))
+        if "object" in command:
+            lock = self.objects.setdefault(command["object"], lock)
         async with lock:
+            if "id" not in command:
+                return
             say(command, event="held", token=lock.token, key=lock.key)
             if command.get("break"):
-                await self.db.delete(lock.key)
+                await db.delete(lock.key)
                 return
             if command.get("freeze"):
-                freeze(command, lock)
-            if command.get("nested"):
-                async with lock:
+                shared.freeze(command, lock)
+            if command.get("nested") or command.get("again"):
+                async with lock if command.get("nested") else db.lock(**arguments(command)):
                     say(command, event="held")
-            await asyncio.wait([asyncio.create_task(event.wait()) for event in (released, lock.lost)], return_when=asyncio.FIRST_COMPLETED)
-            if lock.lost.is_set():
-                say(command, event="lost")
+            try:
+                await stay(command, lock, released)
+            except asyncio.CancelledError:
+                if command.get("stubborn"):
+                    say(command, event="cancelled")
+                    await stay(command, lock, released)
+                raise
+
+    async def outcome(self, command):
+        timer = "cancel_after" in command and asyncio.get_running_loop().call_later(command["cancel_after"], asyncio.current_task().cancel)
+        try:
+            with shared.tracing(command):
+                return {"result": await self.perform(command)}
+        except BaseException as error:
+            return shared.failure(error)
+        finally:
+            if timer:
+                timer.cancel()
 
     async def run(self, command):
-        try:
-            say(command, result=await self.perform(command))
-        except BaseException as error:
-            say_error(command, error)
+        say(command, **await self.outcome(command))
+
+
+async def stay(command, lock, released):
+    waits = [asyncio.create_task(event.wait()) for event in (released, lock.lost)]
+    try:
+        await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        for wait in waits:
+            wait.cancel()
+    if lock.lost.is_set():
+        say(command, event="lost")
 
 
 async def main():
+    # With `fake_timers`, the loop keeps its clock.
+    asyncio.get_running_loop().time = time.monotonic
     driver = Driver()
     while line := await asyncio.to_thread(sys.stdin.readline):
         command = json.loads(line)
         driver.tasks[command["id"]] = asyncio.create_task(driver.run(command))
-    os._exit(0)
+    if not driver.is_closed:
+        os._exit(0)
 
 
 asyncio.run(main())

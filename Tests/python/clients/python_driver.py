@@ -1,17 +1,99 @@
 """The driver of swiftwater.Client. client_drivers.py has the protocol."""
 
+import contextlib
 import json
+import math
 import os
 import queue
 import signal
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
+import grpc
 import swiftwater
+from swiftwater import txn
 
 KINDS = ["Unavailable", "OutcomeUnknown", "Refused", "Compacted", "LockLost", "LockTimeout"]
+FORMATS = {"text": swiftwater.TEXT, "json": swiftwater.JSON}
+# The calls whose fields are their arguments. Only the second group returns nothing to the scenario.
+PLAIN = ["get", "get_many", "exists", "set_if_absent", "increment", "renew"]
+SILENT = {"set": "set", "append": "append", "delete": "delete", "delete_prefix": "delete_range", "delete_all": "delete_all"}
+ARGUMENTS = ["key", "keys", "prefix", "name", "value", "by", "ttl", "keep_ttl", "min", "max", "start_after", "limit", "wait", "timeout"]
 output = threading.Lock()
+
+
+class TracedChannel:
+    """As OpenTelemetry's instrumentation of grpcio does, it hands out a response stream as a plain generator."""
+
+    def __init__(self, channel):
+        self.channel = channel
+
+    def __getattr__(self, name):
+        return getattr(self.channel, name)
+
+    def unary_stream(self, *description):
+        def call(*arguments):
+            yield from self.channel.unary_stream(*description)(*arguments)
+        return call
+
+
+def connect(client_class):
+    settings = json.loads(sys.argv[1])
+    if settings.pop("instrumented", False):
+        plain = grpc.insecure_channel
+        grpc.insecure_channel = lambda *arguments: TracedChannel(plain(*arguments))
+    if settings.pop("fake_timers", False):
+        for name, result in {"time": 1e9, "monotonic": 1, "sleep": None}.items():
+            mock.patch(f"time.{name}", return_value=result).start()
+    return client_class(**settings)
+
+
+@contextlib.contextmanager
+def tracing(command):
+    if "trace" not in command:
+        yield
+        return
+    from opentelemetry import context, propagate
+    token = context.attach(propagate.extract({"traceparent": command["trace"]}))
+    try:
+        yield
+    finally:
+        context.detach(token)
+
+
+def scope_for(db, command):
+    prefixes = command.get("scope", [])
+    for depth, prefix in enumerate(prefixes, 1):
+        db = db.scope(prefix, values=FORMATS.get(command.get("values")) if depth == len(prefixes) else None)
+    return db
+
+
+def arguments(command):
+    given = {name: command[name] for name in ARGUMENTS if name in command}
+    if command["op"] in ("get", "exists"):
+        given.pop("value", None)
+    if command["op"] == "append":
+        given["suffix"] = given.pop("value")
+    return given | ({"consistency": "local"} if command.get("local") else {})
+
+
+def time_left(seconds):
+    return "permanent" if seconds == math.inf else seconds
+
+
+def deadline(command):
+    return {"timeout": command.get("timeout")}
+
+
+def operation(command):
+    return getattr(txn, command["op"])(**{name: value for name, value in arguments(command).items() if name != "timeout"})
+
+
+def describe(db):
+    return f"{db} {db!r} {vars(db)}"
 
 
 def say(command, **fields):
@@ -19,13 +101,14 @@ def say(command, **fields):
         print(json.dumps(dict(fields, id=command["id"]), default=bytes.decode), flush=True)
 
 
-def say_error(command, error):
+def failure(error):
     kinds = [kind for kind in KINDS if isinstance(error, getattr(swiftwater, kind))]
-    say(command, error=kinds[0] if kinds else "Error" if isinstance(error, Exception) else "Cancelled", message=str(error))
+    kind = kinds[0] if kinds else "Error" if isinstance(error, Exception) else "Cancelled"
+    return {"error": kind, "message": str(error), "reason": getattr(error, "reason", "")}
 
 
 def entries_of(view):
-    return {key.decode(): value for key, value in view.items()}
+    return {os.fsdecode(key): value for key, value in view.items()}
 
 
 def say_view(command, view, views):
@@ -34,14 +117,6 @@ def say_view(command, view, views):
     views[command["id"]] = view
     say(command, event="view", entries=entries_of(view))
     return seconds
-
-
-def lock_options(command):
-    return {name: command[name] for name in ("ttl", "wait", "value") if name in command}
-
-
-def increment_options(command):
-    return {name: command[name] for name in ("key", "by", "ttl") if name in command}
 
 
 def freeze(command, lock):
@@ -64,94 +139,144 @@ def claim_or_leave(tx, command, entries):
     return True
 
 
+def run_steps(tx, steps):
+    def run(step):
+        return getattr(tx, step["op"])(**arguments(step))
+
+    def detach(step):
+        threading.Thread(target=ignore_errors, args=[run, step], daemon=True).start()
+        threading.Event().wait(0.2)
+
+    return [(detach if step.get("detached") else run)(step) for step in steps]
+
+
+def ignore_errors(function, argument):
+    with contextlib.suppress(swiftwater.Error):
+        function(argument)
+
+
 class Driver:
     def __init__(self):
-        self.db = swiftwater.Client(**json.loads(sys.argv[1]))
+        self.db = connect(swiftwater.Client)
         self.released, self.objects = {}, {}
+        self.is_closed = False
         # Only the main thread can get Ctrl-C, so it takes a lock command whenever it is idle.
         self.for_main, self.main_is_idle = queue.Queue(), threading.Semaphore()
 
     def perform(self, command):
-        db, key = self.db, command.get("key")
+        db, key = scope_for(self.db, command), command.get("key")
         match command["op"]:
-            case "get" | "exists" as op:
-                return getattr(db, op)(key)
-            case "set" | "append" as op:
-                getattr(db, op)(key, command["value"])
-            case "set_if_absent":
-                return db.set_if_absent(key, command["value"])
-            case "increment" if command.get("in_transaction"):
-                return db.transact(swiftwater.txn.increment(**increment_options(command))).results[0]
-            case "increment":
-                return db.increment(**increment_options(command))
-            case "delete_prefix":
-                db.delete_range(command["prefix"])
-            case "delete_all":
-                db.delete_all()
-            case "watch":
-                for change in db.watch(command["prefix"], from_revision=command["from"]):
-                    say(command, event="change", key=change.key, value=change.value, revision=change.revision)
-            case "view":
-                db.view(command["prefix"], on_change=lambda view: self.report(command, view))
-                threading.Event().wait()
-            case "read_view":
-                return entries_of(self.objects[command["target"]])
-            case "sync_view":
-                self.objects[command["target"]].sync()
-                return entries_of(self.objects[command["target"]])
+            case "set" | "increment" as op if command.get("in_transaction"):
+                results = db.transact(operation(command), **deadline(command)).results
+                return results[0] if op == "increment" else None
+            case op if op in PLAIN:
+                return getattr(db, op)(**arguments(command))
+            case op if op in SILENT:
+                getattr(db, SILENT[op])(**arguments(command))
+            case "ttl":
+                return time_left(db.ttl(**arguments(command)))
+            case "range":
+                return [[entry.key, entry.value] for entry in db.range(**arguments(command))]
+            case "copy":
+                db.set(command["target"], db.get(command["source"]))
+            case "burst":
+                with ThreadPoolExecutor(64) as pool:
+                    return list(pool.map(self.outcome, command["calls"] * command.get("times", 1)))
             case "misplace":
-                db.set(key, "misplaced", when=[swiftwater.txn.absent(key)])
+                db.set(key, "misplaced", when=[txn.absent(key)])
+            case "atomically":
+                return db.atomically(lambda tx: run_steps(tx, command["steps"]), **deadline(command))
             case "transfer":
                 db.atomically(lambda tx: transfer(tx, command))
             case "claim" | "leave":
                 return db.atomically(lambda tx: claim_or_leave(tx, command, tx.range(command["prefix"])))
-            case "observe":
-                for value in db.observe(command["name"]):
-                    say(command, event="leader", value=value)
-            case "register":
-                db.register(key, command["value"], ttl=command["ttl"])
-                say(command, event="registered")
-            case "lock":
-                self.hold(command)
+            case "describe":
+                return describe(db)
             case "release":
                 self.released[command["target"]].set()
             case "cancel":
                 signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
             case "close":
+                self.is_closed = True
                 db.close()
+            case _:
+                return self.coordinate(db, command)
+
+    def coordinate(self, db, command):
+        self.released[command.get("id")] = released = threading.Event()
+        match command["op"]:
+            case "watch":
+                if command.get("listed"):
+                    start = {"after": db.range(command["prefix"])}
+                    say(command, event="listed")
+                    released.wait()
+                else:
+                    start = {"from_revision": command["from"]}
+                for change in db.watch(**arguments(command), **start):
+                    say(command, event="change", key=change.key, value=change.value, revision=change.revision)
+            case "view":
+                db.view(**arguments(command), on_change=lambda view: self.report(command, view))
+                threading.Event().wait()
+            case "read_view":
+                return entries_of(self.objects[command["target"]])
+            case "sync_view":
+                self.objects[command["target"]].sync(**deadline(command))
+                return entries_of(self.objects[command["target"]])
+            case "observe":
+                for value in db.observe(**arguments(command)):
+                    say(command, event="leader", value=value)
+            case "register":
+                db.register(**arguments(command))
+                say(command, event="registered")
+            case "lock":
+                self.hold(db, command, released)
+            case op:
+                raise NotImplementedError(op)
 
     def report(self, command, view):
         if command.get("syncs"):
             view.sync()
-        time.sleep(say_view(command, view, self.objects))
+        threading.Event().wait(say_view(command, view, self.objects))
 
-    def hold(self, command):
-        self.released[command["id"]] = released = threading.Event()
-        lock = self.objects.get(command.get("object")) or self.db.lock(command["name"], **lock_options(command))
-        self.objects[command.get("object", command["id"])] = lock
+    def hold(self, db, command, released):
+        lock = self.objects.get(command.get("object")) or db.lock(**arguments(command))
+        self.objects[command.get("object", command.get("id"))] = lock
         with lock:
+            if "id" not in command:
+                return
             say(command, event="held", token=lock.token, key=lock.key)
             if command.get("break"):
-                self.db.delete(lock.key)
+                db.delete(lock.key)
                 return
+            if "compute" in command:
+                return compute(command["compute"])
             if command.get("freeze"):
                 freeze(command, lock)
-            if command.get("nested"):
-                with lock:
+            if command.get("nested") or command.get("again"):
+                with lock if command.get("nested") else db.lock(**arguments(command)):
                     say(command, event="held")
-            while not released.is_set():
-                if lock.lost.wait(0.02):
-                    return say(command, event="lost")
+            try:
+                stay(command, lock, released)
+            except KeyboardInterrupt:
+                if command.get("stubborn"):
+                    say(command, event="cancelled")
+                    stay(command, lock, released)
+                raise
 
-    def run(self, command, ended=lambda: None):
+    def outcome(self, command, ended=lambda: None):
+        if "cancel_after" in command:
+            command = command | {"wait" if command["op"] == "lock" else "timeout": command["cancel_after"]}
         try:
             try:
-                result = self.perform(command)
+                with tracing(command):
+                    return {"result": self.perform(command)}
             finally:
                 ended()
-            say(command, result=result)
         except BaseException as error:
-            say_error(command, error)
+            return failure(error)
+
+    def run(self, command, ended=lambda: None):
+        say(command, **self.outcome(command, ended))
 
     def read(self):
         for command in map(json.loads, sys.stdin):
@@ -159,7 +284,21 @@ class Driver:
                 self.for_main.put(command)
             else:
                 threading.Thread(target=self.run, args=[command], daemon=True).start()
-        os._exit(0)
+        if not self.is_closed:
+            os._exit(0)
+        self.for_main.put(None)
+
+
+def compute(seconds):
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        pass
+
+
+def stay(command, lock, released):
+    while not released.is_set():
+        if lock.lost.wait(0.02):
+            return say(command, event="lost")
 
 
 if __name__ == "__main__":
@@ -167,5 +306,5 @@ if __name__ == "__main__":
     signal.signal(signal.SIGINT, signal.default_int_handler)
     driver = Driver()
     threading.Thread(target=driver.read, daemon=True).start()
-    while True:
-        driver.run(driver.for_main.get(), driver.main_is_idle.release)
+    while command := driver.for_main.get():
+        driver.run(command, driver.main_is_idle.release)

@@ -1,5 +1,6 @@
 """The Python package on a healthy cluster."""
 
+import contextvars
 import gc
 import inspect
 import itertools
@@ -8,11 +9,13 @@ import sys
 import threading
 import tomllib
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pytest
 import python_package
+from client_relay import Relay
 from expect import eventually
-from rig import PATIENCE
+from rig import PATIENCE, free_address
 from tls import SecureCluster
 
 pytestmark = pytest.mark.suite(basic=True)
@@ -141,7 +144,7 @@ def test_sync_lists_nothing_and_raises_on_a_closed_view(db):
         view.sync()
 
 
-def test_a_free_lock_takes_two_calls_and_keeps_its_connection(db, monkeypatch):
+def test_a_free_lock_and_its_release_take_two_calls_and_keep_their_connection(db, monkeypatch):
     def record(connection, name):
         if threading.current_thread() is threading.main_thread():
             calls.append(name)
@@ -149,11 +152,13 @@ def test_a_free_lock_takes_two_calls_and_keeps_its_connection(db, monkeypatch):
         return method(connection, name)
 
     calls, connections, method = [], set(), sw._connection.Connection.method
+    db.lock("door").release()
     monkeypatch.setattr(sw._connection.Connection, "method", record)
     for _ in range(50):
         calls.clear()
         with db.lock("door"):
-            assert calls == ["Lease/Grant", "Lease/Lock"]
+            assert calls == ["Lease/Contend"]
+        assert calls == ["Lease/Contend", "KV/Transact"]
     assert len(connections) == 1
 
 
@@ -297,3 +302,39 @@ def test_ctrl_c_inside_a_lock_of_grpcio_leaves_the_client_usable(shared):
     threading.Thread(target=lambda: written.append(client.set("k", "v")), daemon=True).start()
     eventually(lambda: written, "another thread can use the client")
     client.close()
+
+
+def test_a_thread_inside_a_lock_cannot_wait_for_it_but_another_context_can(db):
+    with db.scope("p/").lock("door"):
+        with pytest.raises(sw.Error, match="already holds"):
+            db.lock("p/door")
+        with pytest.raises(sw.LockTimeout, match="already holds"):
+            db.lock("p/door", wait=600)
+        # As when a web framework serves another request on the same thread.
+        with pytest.raises(sw.LockTimeout, match="another client"):
+            contextvars.Context().run(db.lock, "p/door", wait=0)
+    db.lock("p/door").release()
+
+
+def test_every_call_that_waits_for_the_cluster_takes_a_timeout(db):
+    local = {"scope", "close", "check"}
+    for kind in sw.Client, sw.Members, sw.Users, sw.Lock, sw.Lease, sw.aio.Client:
+        for name, method in inspect.getmembers(kind, inspect.isfunction):
+            assert name[0] == "_" or name in local or "timeout" in inspect.signature(method).parameters, name
+    with pytest.raises(ValueError, match="timeout"):
+        db.get("k", timeout=0)
+    with sw.Client(free_address(), timeout=None) as nobody:
+        for call in nobody.range, nobody.view, nobody.watch, nobody.lease, nobody.members.list, partial(nobody.lock, "door"), \
+                partial(nobody.register, "k", ""), partial(nobody.observe, "o"), partial(nobody.atomically, lambda tx: tx.get("k")):
+            with pytest.raises(sw.Unavailable):
+                call(timeout=0.02)
+
+
+def test_a_lease_whose_grant_lost_its_response_is_granted_once(shared):
+    relay = Relay(shared[0])
+    with sw.Client(relay.endpoint) as client:
+        client.get("k")
+        before = {each["id"] for each in shared.json("leases")["leases"]}
+        relay.lose_responses_to("Grant", 1)
+        with client.lease(2.5) as lease:
+            assert relay.times == 0 and {each["id"] for each in shared.json("leases")["leases"]} - before == {lease.id}

@@ -298,3 +298,37 @@ def test_a_cancelled_call_leaves_the_others_of_its_request_alone(cluster):
         assert await asyncio.gather(*tasks) == [b"v"] * 9
 
     run(cluster, body)
+
+
+def test_a_view_is_cut_off_once_its_event_loop_has_stopped(shared):
+    async def start():
+        view = await sw.aio.Client(shared.endpoints).view("flags/")
+        assert not view.is_cut_off
+        return view
+
+    with asyncio.Runner() as runner:
+        assert runner.run(start()).is_cut_off
+
+
+def test_a_lock_is_renewed_after_all_other_tasks_are_cancelled_and_while_the_loops_clock_stands(shared):
+    async def body(db):
+        async with db.lock("door", ttl=1.5):
+            for task in asyncio.all_tasks() - {asyncio.current_task()}:
+                task.cancel()
+            await db.set("timer", "", ttl=2)
+            loop = asyncio.get_running_loop()
+            loop.time = itertools.repeat(loop.time()).__next__
+            async with db.watch(key="timer") as watch:
+                assert (await anext(watch)).is_deletion
+            del loop.time
+
+    run(shared, body)
+
+
+def test_closing_lets_writes_finish_that_have_not_started(shared):
+    async def body(db):
+        writes = asyncio.gather(*(db.increment("closing") for _ in range(300)))
+        await db.close()
+        assert sorted(await writes) == [*range(1, 301)]
+
+    run(shared, body)

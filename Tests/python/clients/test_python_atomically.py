@@ -124,3 +124,68 @@ def test_concurrent_first_reads_share_one_revision(db, shared):
             return seen
 
     assert [len(revisions) for revisions in asyncio.run(main())] == [1] * 10
+
+
+@pytest.mark.parametrize("has_started", [False, True])
+def test_a_task_that_outlives_the_function_prevents_the_commit(db, shared, has_started):
+    async def credit(tx):
+        tx.set("p/b", await tx.get("p/b") + b"+")
+
+    async def transfer(tx):
+        tasks.append(asyncio.create_task(credit(tx)))
+        if has_started:
+            await tx.get("q")
+        tx.set("q", "debited")
+
+    async def main():
+        async with sw.aio.Client(shared.endpoints) as client:
+            with pytest.raises(sw.Error, match="nothing was written"):
+                await client.atomically(transfer)
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    tasks = []
+    asyncio.run(main())
+    assert db.get_many(["q", "p/b"]) == [b"old", b"old"]
+
+
+def test_concurrent_increments_all_count_and_a_cancelled_read_does_not_prevent_the_commit(db, shared):
+    async def count(tx):
+        await asyncio.gather(*(tx.increment("n") for _ in range(50)))
+        reading = asyncio.create_task(tx.get("q"))
+        await asyncio.sleep(0)
+        reading.cancel()
+
+    async def main():
+        async with sw.aio.Client(shared.endpoints) as client:
+            await client.atomically(count)
+
+    asyncio.run(main())
+    assert db.get("n") == b"50"
+
+
+def test_several_keys_are_read_whatever_their_size_and_each_can_conflict(db):
+    values = {f"many/{number}": bytes(size) for number, size in enumerate([1_400_000] * 13 + [30_000] * 5 + [10] * 600)}
+    for key in list(values)[:13]:
+        db.set(key, values[key])
+    db.transact(*(sw.txn.set(key, value) for key, value in list(values.items())[13:]))
+    assert db.atomically(lambda tx: tx.get_many([*values, "missing"])) == [*values.values(), None]
+    assert count_runs(db, lambda tx: (tx.get("q"), tx.get_many(["p/b", "p/c"])), lambda: db.set("p/c", "new")) == 2
+
+
+@pytest.mark.parametrize("key, runs", [("p/b", 1), ("p/c", 2), ("p/e", 1)])
+def test_a_page_conflicts_only_with_its_own_keys(db, key, runs):
+    assert count_runs(db, lambda tx: tx.range("p/", start_after="p/b", limit=1), lambda: db.set(key, "new")) == runs
+
+
+def test_a_later_read_that_its_member_cannot_serve_locally_is_repeated_with_a_quorum(db, monkeypatch):
+    async def lagging(connection, name, request, *rest):
+        consistencies.append(getattr(request, "consistency", None))
+        if consistencies[-1] == sw.v1.kv_pb2.LOCAL:
+            request.at_revision += 1000
+        return await send(connection, name, request, *rest)
+
+    transport = db._core._transport
+    consistencies, send = [], transport.send
+    monkeypatch.setattr(transport, "send", lagging)
+    assert db.atomically(lambda tx: [tx.get(key) for key in ("q", "p/b", "p/d")]) == [b"old"] * 3
+    assert consistencies == [None, sw.v1.kv_pb2.LOCAL, sw.v1.kv_pb2.LINEARIZABLE, sw.v1.kv_pb2.LINEARIZABLE]

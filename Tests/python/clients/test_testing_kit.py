@@ -56,6 +56,11 @@ def test_the_package_imports_without_pytest(rig, settings):
     rig.run(sys.executable, "-c", "import sys; sys.modules['pytest'] = None; import swiftwater.testing", env=settings, status=0)
 
 
+def test_the_plugin_loads_neither_grpcio_nor_protobuf(rig, settings):
+    program = "import sys, swiftwater._pytest_plugin; print([name for name in ('grpc', 'google.protobuf') if name in sys.modules])"
+    assert rig.run(sys.executable, "-c", program, env=settings, status=0).stdout == "[]\n"
+
+
 def test_the_manuals_node_example_passes(rig, settings, project):
     (project / "failover.test.mjs").write_text(*blocks(page("use/testing"), "js"))
     assert "ok 1" in rig.run("node", "--test", "failover.test.mjs", cwd=project, env=settings, status=0).stdout

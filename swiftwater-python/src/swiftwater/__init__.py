@@ -6,14 +6,44 @@
 `swiftwater.aio` has the same client for asyncio, and `swiftwater.v1` holds the generated gRPC stubs.
 """
 
-from . import aio, txn
-from ._admin import Member
-from ._blocking import Client, Lease, Lock, Members, Observer, Registration, Transaction, Users, View, Watch
-from ._errors import Compacted, Error, LeaseLost, LockLost, LockTimeout, OutcomeUnknown, Refused, StoreReplaced, Unavailable
-from ._values import Change, Entry, Listing
+import importlib
+from typing import TYPE_CHECKING
 
 __all__ = [
-    "Change", "Client", "Compacted", "Entry", "Error", "Lease", "LeaseLost", "Listing", "Lock", "LockLost", "LockTimeout", "Member",
-    "Members", "Observer", "OutcomeUnknown", "Refused", "Registration", "StoreReplaced", "Transaction", "Unavailable", "Users", "View",
-    "Watch", "aio", "txn",
+    "BYTES", "JSON", "TEXT", "Change", "Client", "Compacted", "Entry", "Error", "InvalidValue", "Lease", "LeaseLost", "Listing", "Lock",
+    "LockLost", "LockTimeout", "Member", "Members", "Observer", "OutcomeUnknown", "Refused", "Registration", "Scope", "StoreReplaced",
+    "Transaction", "Unavailable", "Users", "View", "Watch", "aio", "txn",
 ]
+
+if TYPE_CHECKING:
+    from . import aio, txn
+    from ._admin import Member
+    from ._blocking import Client, Lease, Lock, Members, Observer, Registration, Scope, Transaction, Users, View, Watch
+    from ._errors import (
+        Compacted,
+        Error,
+        InvalidValue,
+        LeaseLost,
+        LockLost,
+        LockTimeout,
+        OutcomeUnknown,
+        Refused,
+        StoreReplaced,
+        Unavailable,
+    )
+    from ._formats import BYTES, JSON, TEXT
+    from ._values import Change, Entry, Listing
+else:
+    # pytest imports this package for its plugin, before a project's conftest.py can configure grpcio and protobuf.
+    def __getattr__(name):
+        if name in ("aio", "txn"):
+            return importlib.import_module(f".{name}", __name__)
+        if name in __all__:
+            for module in "_errors", "_values", "_formats", "_blocking", "_admin":
+                if found := getattr(importlib.import_module(f".{module}", __name__), name, None):
+                    globals()[name] = found
+                    return found
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+    def __dir__():
+        return sorted({*globals(), *__all__})

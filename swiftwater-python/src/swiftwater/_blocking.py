@@ -6,13 +6,18 @@ import functools
 import inspect
 import threading
 from collections.abc import Callable, Coroutine, Iterable
-from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar, cast
+from types import GenericAlias
+from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar, cast, overload
 
-from . import _admin, _client, _lease, _lock, _registration, _transaction, _view, _watch, txn
+from . import _admin, _client, _lease, _lock, _registration, _scope, _transaction, _view, _watch
 from ._certificates import File
+from ._formats import Format
+from ._requests import LeaseLike
 from ._runtime import T
+from ._scope import K2, V2, W2
+from ._steps import Condition
 from ._threads import Threads, run
-from ._values import Change, Data, NewValue, Value
+from ._values import Change, Data, K, NewValue, V, Value, W
 from .v1 import kv_pb2 as kv
 
 if TYPE_CHECKING:
@@ -66,12 +71,15 @@ class Iteration(Block, Generic[T]):
             raise StopIteration from None
 
 
-class Watch(Wrapper[_watch.Watch], Iteration[Change]):
+class Watch(Wrapper[_watch.Watch[K, V]], Iteration[Change[K, V]]):
     __doc__ = _watch.Watch.__doc__
     close = blocking(_watch.Watch.close)
 
+    def __next__(self) -> Change[K, V]:
+        return self._core._take_ready() or super().__next__()
 
-class Observer(Wrapper[_view.Observer], Iteration[Optional[Value]]):
+
+class Observer(Wrapper[_view.Observer[V]], Iteration[Optional[V]]):
     __doc__ = _view.Observer.__doc__
     close = blocking(_view.Observer.close)
 
@@ -81,13 +89,13 @@ class Registration(Wrapper[_registration.Registration], Block):
     close = blocking(_registration.Registration.close)
 
 
-class View(_view.MirrorMapping, Block):
+class View(_view.MirrorMapping[K, V], Block):
     __doc__ = _view.View.__doc__
     close = blocking(_view.View.close)
     sync = blocking(_view.View.sync)
 
-    def __init__(self, core: _view.View) -> None:
-        super().__init__(core._mirror, core._runtime)
+    def __init__(self, core: _view.View[K, V]) -> None:
+        super().__init__(core._mirror, core._space, core._runtime)
         self._core = core
 
 
@@ -106,7 +114,7 @@ class Lease(Wrapper[_lease.Lease], Block):
         self._core.check()
 
 
-class Lock(Wrapper[_lock.Lock], Block):
+class Lock(Wrapper[_lock.Lock[K]], Block):
     __doc__ = _lock.Lock.__doc__
     release = blocking(_lock.Lock.release)
 
@@ -116,7 +124,7 @@ class Lock(Wrapper[_lock.Lock], Block):
         return self._core.token
 
     @property
-    def key(self) -> bytes:
+    def key(self) -> K:
         return self._core.key
 
     @property
@@ -125,8 +133,8 @@ class Lock(Wrapper[_lock.Lock], Block):
         return cast(threading.Event, self._core.lost)
 
     @property
-    def fence(self) -> kv.Comparison:
-        """A condition for `Client.transact`. The cluster evaluates it, so it also stops a holder that was paused."""
+    def fence(self) -> Condition:
+        """A condition for `transact` in any scope. The cluster evaluates it, so it also stops a holder that was paused."""
         return self._core.fence
 
     def check(self) -> None:
@@ -134,13 +142,23 @@ class Lock(Wrapper[_lock.Lock], Block):
         self._core.check()
 
 
-class Transaction(Wrapper[_transaction.Transaction]):
+class Transaction(Wrapper[_transaction.Transaction[K, V]]):
     __doc__ = _transaction.Transaction.__doc__
-    get = blocking(_transaction.Transaction.get)
-    range = blocking(_transaction.Transaction.range)
+    get = blocking(_transaction.Transaction[K, V].get)
+    get_many = blocking(_transaction.Transaction[K, V].get_many)
+    range = blocking(_transaction.Transaction[K, V].range)
+    increment = blocking(_transaction.Transaction[K, V].increment)
 
-    def set(self, key: Data, value: NewValue, *, ttl: float | None = None, lease: txn._Lease | int | None = None) -> None:
-        self._core.set(key, value, ttl=ttl, lease=lease)
+    @overload
+    def set(self: Transaction[bytes, Any], key: Data, value: NewValue, *, ttl: float | None = None, lease: LeaseLike | int | None = None,
+            keep_ttl: bool = False) -> None: ...
+
+    @overload
+    def set(self, key: Data, value: V, *, ttl: float | None = None, lease: LeaseLike | int | None = None,
+            keep_ttl: bool = False) -> None: ...
+
+    def set(self, key: Data, value: Any, *, ttl: float | None = None, lease: LeaseLike | int | None = None, keep_ttl: bool = False) -> None:
+        self._core.set(key, value, ttl=ttl, lease=lease, keep_ttl=keep_ttl)
 
     def delete(self, key: Data) -> None:
         self._core.delete(key)
@@ -173,11 +191,75 @@ class Users(Wrapper[_admin.Users]):
     set_authentication = blocking(_admin.Users.set_authentication)
 
 
+class Scope(Wrapper[_scope.Scope[K, V, W]]):
+    __doc__ = _scope.Scope.__doc__
+
+    if not TYPE_CHECKING:
+        __class_getitem__ = classmethod(GenericAlias)
+
+    get = blocking(_scope.Scope[K, V, W].get)
+    entry = blocking(_scope.Scope[K, V, W].entry)
+    get_many = blocking(_scope.Scope[K, V, W].get_many)
+    exists = blocking(_scope.Scope[K, V, W].exists)
+    set = blocking(_scope.Scope[K, V, W].set)
+    set_if_absent = blocking(_scope.Scope[K, V, W].set_if_absent)
+    delete = blocking(_scope.Scope[K, V, W].delete)
+    increment = blocking(_scope.Scope[K, V, W].increment)
+    append = blocking(_scope.Scope[K, V, W].append)
+    append_item = blocking(_scope.Scope[K, V, W].append_item)
+    length = blocking(_scope.Scope[K, V, W].length)
+    ttl = blocking(_scope.Scope[K, V, W].ttl)
+    renew = blocking(_scope.Scope[K, V, W].renew)
+    keys = blocking(_scope.Scope[K, V, W].keys)
+    range = blocking(_scope.Scope[K, V, W].range)
+    count = blocking(_scope.Scope[K, V, W].count)
+    delete_range = blocking(_scope.Scope[K, V, W].delete_range)
+    delete_all = blocking(_scope.Scope[K, V, W].delete_all)
+    transact = blocking(_scope.Scope[K, V, W].transact)
+    watch = starting(_scope.Scope[K, V, W].watch, Watch[K, V])
+    lease = starting(_scope.Scope[K, V, W].lease, Lease)
+    lock = starting(_scope.Scope[K, V, W].lock, Lock[K])
+    campaign = starting(_scope.Scope[K, V, W].campaign, Lock[K])
+    observe = starting(_scope.Scope[K, V, W].observe, Observer[V])
+    register = starting(_scope.Scope[K, V, W].register, Registration)
+
+    @overload
+    def scope(self, prefix: Data) -> Scope[K, V, W]: ...
+
+    @overload
+    def scope(self, prefix: Data, *, values: Format[K2, V2, W2]) -> Scope[K2, V2, W2]: ...
+
+    def scope(self, prefix: Data, *, values: Any = None) -> Scope[Any, Any, Any]:
+        return Scope(self._core.scope(prefix, values=values))
+
+    scope.__doc__ = _scope.Scope.scope.__doc__
+
+    def atomically(self, function: Callable[[Transaction[K, V]], T], *, fence: Condition | kv.Comparison | None = None,
+                   timeout: float | None = None) -> T:
+        async def call(transaction: _transaction.Transaction[K, V]) -> T:
+            result = function(Transaction(transaction))
+            if inspect.iscoroutine(result):
+                result.close()
+                raise TypeError("the blocking client cannot run a coroutine function: pass a plain one, or use swiftwater.aio")
+            return result
+
+        return run(self._core.atomically(call, fence=fence, timeout=timeout))
+
+    atomically.__doc__ = _scope.Scope.atomically.__doc__
+
+    def view(self, prefix: Data = b"", *, on_change: Callable[[View[K, V]], object] | None = None,
+             timeout: float | None = None) -> View[K, V]:
+        view: View[K, V] = View(self._core.view(prefix, on_change=on_change and (lambda _: on_change(view)), timeout=timeout))
+        return view.__enter__()
+
+    view.__doc__ = _scope.Scope.view.__doc__
+
+
 class Calls(_client.Client):
     _runtime = Threads
 
 
-class Client(Wrapper[Calls], Block):
+class Client(Scope[bytes, Value, NewValue], Block):
     """A connection to a cluster, which threads may share. After a fork, the child gets connections of its own.
 
     `endpoints` lists the members, as in "n1:7401,n2:7401". Each call tries them in turn for `timeout` seconds, or forever if it is None.
@@ -188,47 +270,9 @@ class Client(Wrapper[Calls], Block):
 
     def __init__(self, endpoints: str | Iterable[str] | None = None, *, timeout: float | None = 30, ca: File = None, cert: File = None,
                  key: File = None, user: str | None = None, password: str | None = None, token: str | None = None) -> None:
-        super().__init__(Calls(endpoints, timeout=timeout, ca=ca, cert=cert, key=key, user=user, password=password, token=token))
-        self.members = Members(self._core.members)
-        self.users = Users(self._core.users)
+        core = Calls(endpoints, timeout=timeout, ca=ca, cert=cert, key=key, user=user, password=password, token=token)
+        super().__init__(core)
+        self.members = Members(core.members)
+        self.users = Users(core.users)
 
     close = blocking(Calls.close)
-    get = blocking(Calls.get)
-    entry = blocking(Calls.entry)
-    exists = blocking(Calls.exists)
-    set = blocking(Calls.set)
-    set_if_absent = blocking(Calls.set_if_absent)
-    increment = blocking(Calls.increment)
-    delete = blocking(Calls.delete)
-    append = blocking(Calls.append)
-    append_item = blocking(Calls.append_item)
-    length = blocking(Calls.length)
-    keys = blocking(Calls.keys)
-    range = blocking(Calls.range)
-    count = blocking(Calls.count)
-    delete_range = blocking(Calls.delete_range)
-    delete_all = blocking(Calls.delete_all)
-    transact = blocking(Calls.transact)
-    watch = starting(Calls.watch, Watch)
-    lease = starting(Calls.lease, Lease)
-    lock = starting(Calls.lock, Lock)
-    campaign = starting(Calls.campaign, Lock)
-    observe = starting(Calls.observe, Observer)
-    register = starting(Calls.register, Registration)
-
-    def atomically(self, function: Callable[[Transaction], T], *, fence: kv.Comparison | None = None) -> T:
-        async def call(transaction: _transaction.Transaction) -> T:
-            result = function(Transaction(transaction))
-            if inspect.iscoroutine(result):
-                result.close()
-                raise TypeError("the blocking client cannot run a coroutine function: pass a plain one, or use swiftwater.aio")
-            return result
-
-        return run(self._core.atomically(call, fence=fence))
-
-    atomically.__doc__ = Calls.atomically.__doc__
-
-    def view(self, prefix: Data, *, on_change: Callable[[View], object] | None = None) -> View:
-        """A live, read-only mapping of the keys under a prefix. `on_change` gets the view at the start, and after changes."""
-        view: View = View(self._core.view(prefix, on_change=on_change and (lambda _: on_change(view))))
-        return view.__enter__()

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import codecs
 import logging
 import os
 import ssl
 from pathlib import Path
-from time import monotonic
 from typing import NoReturn, Union
 
 import grpc
+
+from ._clock import monotonic
 
 File = Union[str, os.PathLike[str], None]
 log = logging.getLogger("swiftwater")
@@ -17,7 +19,8 @@ log = logging.getLogger("swiftwater")
 
 def read(setting: str, path: Path) -> bytes:
     try:
-        return path.read_bytes()
+        # OpenSSL skips a byte order mark, but grpcio's own TLS library does not.
+        return path.read_bytes().replace(codecs.BOM_UTF8, b"")
     except OSError as error:
         # A value that is no file name may be the key itself, in base64.
         name = f" ({path})" if path.suffix or setting != "key" else ""
@@ -26,6 +29,8 @@ def read(setting: str, path: Path) -> bytes:
 
 def locate(setting: str, file: str | os.PathLike[str]) -> Path:
     name = os.fsdecode(file)
+    if not name:
+        raise ValueError(f"`{setting}` is empty: pass the path of a PEM file, or None")
     if "-----BEGIN" in name or "PRIVATE KEY" in name:
         raise ValueError(f"`{setting}` holds PEM text: pass the path of a file instead")
     return Path(name).absolute()

@@ -5,12 +5,14 @@ from __future__ import annotations
 import math
 import threading
 from contextlib import suppress
-from time import monotonic
+from functools import partial
 from typing import Any
 
 import grpc
 
+from ._clock import monotonic
 from ._runtime import Runtime, Signal
+from ._tracing import traced
 from .v1 import auth_pb2, cluster_pb2, kv_pb2, lease_pb2
 
 Metadata = tuple[tuple[str, str], ...]
@@ -28,6 +30,7 @@ OPTIONS = [
 ]
 # What grpcio raises for a call on a closed channel.
 CLOSED_CHANNEL = (ValueError, grpc.aio.UsageError)
+HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 PROBE_SECONDS = 1
 # A member reports progress on a watch, or to a lock's waiter, every ten seconds.
 SILENCE_SECONDS = 30
@@ -49,9 +52,28 @@ class Connection:
         self._methods: dict[str, Any] = {}
         self._probe: Any = None
         self._probed_at = -math.inf
+        # The seconds for which calls have waited in vain since the last response, counted up to `_counted_at`.
+        self._silence = 0.0
+        self._counted_at = -math.inf
 
     async def call(self, name: str, request: Any, timeout: float, metadata: Metadata) -> Any:
-        return await self.runtime.call(self.method(name), request, timeout, metadata)
+        response = await self.runtime.call(self.method(name), request, timeout, traced(metadata))
+        self.note_response()
+        return response
+
+    def open_stream(self, name: str, request: Any, metadata: Metadata) -> Any:
+        return self.runtime.open_stream(self.method(name), request, traced(metadata))
+
+    def note_response(self) -> None:
+        self._silence = 0
+        self._counted_at = monotonic()
+
+    def count_silence(self, sent_at: float) -> float:
+        """Adds the wait of a call that was given up, and returns the sum. Time in which several calls waited counts once."""
+        now = monotonic()
+        self._silence += now - max(sent_at, self._counted_at)
+        self._counted_at = now
+        return self._silence
 
     def method(self, name: str) -> Any:
         """The callable for a name such as "KV/Get". A bidirectional method is called with one request, for one response."""
@@ -59,7 +81,8 @@ class Connection:
             service, call = name.split("/")
             schema = SCHEMAS[service]
             described = schema.DESCRIPTOR.services_by_name[service].methods_by_name[call]
-            make = self.channel.unary_stream if call in ("Keys", "Lock", "Range", "Watch") else self.channel.unary_unary
+            is_stream = call in ("Keys", "Lock", "Range", "Watch")
+            make = partial(self.runtime.stream_method, self.channel) if is_stream else self.channel.unary_unary
             self._methods[name] = make(f"/swiftwater.v1.{name}", getattr(schema, described.input_type.name).SerializeToString,
                                        getattr(schema, described.output_type.name).FromString)
         return self._methods[name]
@@ -72,7 +95,7 @@ class Connection:
             self._probe = None
         if not self._probe and monotonic() >= self._probed_at + PROBE_SECONDS:
             self._probed_at = monotonic()
-            self._probe = self.runtime.begin(self.channel.unary_unary("/grpc.health.v1.Health/Check"), b"", SILENCE_SECONDS)
+            self._probe = self.runtime.begin(self.channel.unary_unary(HEALTH_CHECK), b"", SILENCE_SECONDS)
 
 
 class Stream:
@@ -96,6 +119,7 @@ class Stream:
         finally:
             self._watchdog.remove(self)
         self.connection.heard_at = monotonic()
+        self.connection.note_response()
         return message
 
     def is_overdue(self, now: float) -> bool:

@@ -7,11 +7,11 @@ import math
 import re
 import threading
 import weakref
-from time import monotonic
 
 import grpc
 
 from ._certificates import Certificates
+from ._clock import monotonic
 from ._connection import Connection
 from ._runtime import CallFailed, Runtime, Signal
 

@@ -44,3 +44,12 @@ class LockLost(Error):
 
 class LockTimeout(Error):
     """The lock was not free during the whole wait."""
+
+
+class InvalidValue(Error):
+    """A stored value is not in its scope's format. `key` is relative to the scope, and `value` is the bytes or list that was stored."""
+
+    def __init__(self, message: str, key: "str | bytes" = b"", value: "bytes | list[str]" = b"") -> None:
+        super().__init__(message)
+        self.key = key
+        self.value = value

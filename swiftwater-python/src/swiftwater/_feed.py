@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import math
-from time import monotonic
 from typing import Any
 
 import grpc
 
+from ._clock import monotonic
 from ._connection import Stream
 from ._errors import Error
 from ._retry import ATTEMPT_SECONDS, BROKEN, Retry, is_overload
@@ -47,10 +47,10 @@ class Feed:
         self._retry.deadline = deadline
         return await self._transport.stream(self._name, self._request, self._retry, read_first)
 
-    async def read(self) -> Any:
-        """Returns the next message, or None after a break. Raises `Unavailable` if it cannot connect within the client's timeout."""
+    async def read(self, timeout: float | None = None) -> Any:
+        """Returns the next message, or None after a break. Raises `Unavailable` if it cannot connect within the timeout."""
         if not (stream := self.stream):
-            return await self.connect(min(self.until, monotonic() + self._transport.timeout))
+            return await self.connect(min(self.until, monotonic() + self._transport.seconds(timeout)))
         try:
             return await self._take(stream, self.until)
         except grpc.RpcError as error:

@@ -19,6 +19,7 @@ from typing import Any
 
 import grpc
 
+from ._clock import monotonic
 from ._errors import Error
 
 PARENT = "the process that existed before the fork"
@@ -93,8 +94,8 @@ class Forks:
         if IS_OLD_GRPCIO or HAS_FORK_SUPPORT or uses_gevent():
             return
         resumed = self._pauses.setdefault(threading.get_ident(), threading.Event())
-        deadline = time.monotonic() + PAUSE_SECONDS
-        while self.calls and time.monotonic() < deadline:
+        deadline = monotonic() + PAUSE_SECONDS
+        while self.calls and monotonic() < deadline:
             time.sleep(0.001)
         for channel in list(self.channels):
             # The channel may be closed.
@@ -109,8 +110,9 @@ class Forks:
         self._has_lost_poller |= self._has_poller
         if IS_OLD_GRPCIO:
             self._has_lost_poller |= self._has_used_asyncio
-            # These versions are final, so their private fields cannot change.
-            has_streams = any(channel._call_state.managed_calls for channel in self.channels)
+            # These versions are final, so their private fields cannot change. An interceptor's channel wraps a plain one.
+            plain = [channel if hasattr(channel, "_call_state") else channel._channel for channel in self.channels]
+            has_streams = any(channel._call_state.managed_calls for channel in plain)
             self._shares_poller |= self._has_poller or has_streams or bool(self.calls)
         self.channels = weakref.WeakSet()
         self.calls.clear()

@@ -6,6 +6,7 @@ It carries single attempts. Each call keeps its own deadline, retries and sequen
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import math
 from typing import Any
 
@@ -13,10 +14,13 @@ import grpc
 
 from ._connection import CLOSED_CHANNEL, Connection, Metadata
 from ._runtime import CallFailed
+from ._tracing import traceparent
 from .v1 import kv_pb2 as kv
 
 READS = {"KV/Get": "get", "KV/Strlen": "strlen"}
-FIELDS = {**READS, "KV/Set": "set", "KV/Append": "append", "KV/Increment": "increment"}
+FIELDS = {**READS, "KV/Set": "set", "KV/Append": "append", "KV/Increment": "increment", "KV/Transact": "transact"}
+# A response waits for its slowest call, so writes share a batch only with writes, and reads with those of the same consistency.
+WRITES = -1
 # With larger batches, the client and the member would take turns instead of working at the same time.
 MAX_CALLS = 32
 MAX_BYTES = 32 << 10
@@ -30,12 +34,13 @@ REFUSED = (*NOT_OFFERED, grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.INVALI
 class Batch:
     """Calls that share a message. Each future gets a response, a `CallFailed`, or None if its call must be sent alone."""
 
-    def __init__(self, to: Connection, timeout: float, metadata: Metadata, is_read: bool) -> None:
+    def __init__(self, to: Connection, timeout: float, metadata: Metadata, kind: int) -> None:
         self.to = to
         self.timeout = timeout
         self.metadata = metadata
-        self.is_read = is_read
-        self.calls: list[tuple[str, Any, asyncio.Future[Any]]] = []
+        self.is_read = kind != WRITES
+        # The method, request and traceparent of each.
+        self.calls: list[tuple[str, Any, str, asyncio.Future[Any]]] = []
         self.size = 0
         self.task: asyncio.Task[None] | None = None
 
@@ -44,20 +49,20 @@ class Batch:
         return has_route and self.size + size <= MAX_BYTES and math.isclose(self.timeout, timeout, rel_tol=0.05)
 
     def settle(self, outcome: CallFailed | None) -> None:
-        for _, _, future in self.calls:
+        for _, _, _, future in self.calls:
             if not future.done():
                 future.set_result(outcome)
 
     def note_cancellation(self) -> None:
-        if self.task and all(future.done() for _, _, future in self.calls):
+        if self.task and all(future.done() for _, _, _, future in self.calls):
             self.task.cancel()
 
 
 class Gatherer:
     def __init__(self) -> None:
         self._batches: list[Batch] = []
-        # The last batch of reads, and the last of writes.
-        self._newest: dict[bool, Batch] = {}
+        # The last batch of each kind: `WRITES`, or a consistency.
+        self._newest: dict[int, Batch] = {}
         # Calls overlap, so it pays to wait for the end of the turn.
         self._is_crowded = False
         self._has_direct_call = False
@@ -67,41 +72,45 @@ class Gatherer:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def call(self, to: Connection, name: str, request: Any, timeout: float, metadata: Metadata) -> Any:
-        if name in FIELDS and not self._is_crowded and not self._has_direct_call and not self._batches:
+        can_gather = is_single_set(request) if name == "KV/Transact" else name in FIELDS
+        if can_gather and not self._is_crowded and not self._has_direct_call and not self._batches:
             self._has_direct_call = True
             try:
                 return await to.call(name, request, timeout, metadata)
             finally:
                 self._has_direct_call = False
+        parent = traceparent()
         # Each call has a few bytes of framing.
-        size = request.ByteSize() + 8 if name in FIELDS and to.takes_gathered else MAX_BYTES
+        size = request.ByteSize() + len(parent) + 10 if can_gather and to.takes_gathered else MAX_BYTES
         # Any other call follows the writes that wait, so that it does not overtake them.
-        if size < MAX_BYTES or False in self._newest:
-            outcome = await self._enqueue(self._batch_for(to, timeout, metadata, name in READS, size), name, request)
+        if size < MAX_BYTES or WRITES in self._newest:
+            batch = self._batch_for(to, timeout, metadata, request.consistency if name in READS else WRITES, size)
+            outcome = await self._enqueue(batch, name, request, parent)
             if isinstance(outcome, CallFailed):
                 raise outcome.copy()
             if outcome is not None:
                 return outcome
         return await to.call(name, request, timeout, metadata)
 
-    async def _enqueue(self, batch: Batch, name: str, request: Any) -> Any:
+    async def _enqueue(self, batch: Batch, name: str, request: Any, parent: str) -> Any:
         future = asyncio.get_running_loop().create_future()
-        batch.calls.append((name, request, future))
+        batch.calls.append((name, request, parent, future))
         try:
             return await future
         except asyncio.CancelledError:
             batch.note_cancellation()
             raise
 
-    def _batch_for(self, to: Connection, timeout: float, metadata: Metadata, is_read: bool, size: int) -> Batch:
-        batch = self._newest.get(is_read)
-        limit = self._max_reads if is_read else MAX_CALLS
+    def _batch_for(self, to: Connection, timeout: float, metadata: Metadata, kind: int, size: int) -> Batch:
+        batch = self._newest.get(kind)
+        limit = MAX_CALLS if kind == WRITES else self._max_reads
         if not batch or len(batch.calls) + 1 > limit or not batch.takes(to, timeout, metadata, size):
             if not self._batches:
-                asyncio.get_running_loop().call_soon(self._flush)
-            batch = Batch(to, timeout, metadata, is_read)
+                # The request must not get the trace of whichever call came first.
+                asyncio.get_running_loop().call_soon(self._flush, context=contextvars.Context())
+            batch = Batch(to, timeout, metadata, kind)
             self._batches.append(batch)
-            self._newest[is_read] = batch
+            self._newest[kind] = batch
         batch.size += size
         return batch
 
@@ -120,13 +129,16 @@ class Gatherer:
             batch.task.add_done_callback(self._tasks.discard)
 
     async def _send(self, batch: Batch) -> None:
-        calls = [(FIELDS[name], request, future) for name, request, future in batch.calls if not future.done()]
+        calls = [call for call in batch.calls if not call[-1].done()]
         message = kv.GatherRequest()
-        for field, request, _ in calls:
-            getattr(message.calls.add(), field).CopyFrom(request)
+        for name, request, parent, _ in calls:
+            gathered = message.calls.add()
+            getattr(gathered, FIELDS[name]).CopyFrom(request)
+            if parent:
+                gathered.traceparent = parent
         try:
             outcomes = list(map(decode, (await batch.to.call("KV/Gather", message, batch.timeout, batch.metadata)).results))
-            for outcome, (_, _, future) in zip(outcomes, calls):  # noqa: B905 (Python 3.9 has no `strict`)
+            for outcome, (_, _, _, future) in zip(outcomes, calls):  # noqa: B905 (Python 3.9 has no `strict`)
                 if not future.done():
                     future.set_result(outcome)
             if batch.is_read and (unserved := sum(outcome is None for outcome in outcomes)):
@@ -141,6 +153,13 @@ class Gatherer:
         finally:
             batch.settle(CallFailed(grpc.StatusCode.CANCELLED))
             batch.task = None
+
+
+def is_single_set(request: kv.TransactRequest) -> bool:
+    """The only transaction that a member gathers. A comparison of a range could delay the other calls."""
+    if len(request.operations) != 1 or request.otherwise or not all(each.HasField("key") for each in request.compare):
+        return False
+    return request.operations[0].HasField("set") and not request.operations[0].set.with_previous
 
 
 def decode(result: kv.GatheredResult) -> Any:

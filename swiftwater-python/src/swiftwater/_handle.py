@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Generator
-from time import monotonic
 from typing import Any, TypeVar
 
+from ._clock import monotonic
 from ._errors import Unavailable
 from ._runtime import Permits
 from ._transport import Transport
@@ -16,8 +16,10 @@ log = logging.getLogger("swiftwater")
 class Handle:
     """Something that starts when it is awaited, or with an `async with` block, which also ends it."""
 
-    def __init__(self, transport: Transport) -> None:
+    def __init__(self, transport: Transport, timeout: float | None = None) -> None:
         self._transport = transport
+        # For the start.
+        self._timeout = transport.seconds(timeout)
         self._has_started = False
         self._starting = Permits(transport.runtime)
 
@@ -31,7 +33,7 @@ class Handle:
         if self._has_started:
             return self
         self._transport.check_usable()
-        if not await self._starting.acquire(monotonic() + self._transport.timeout):
+        if not await self._starting.acquire(monotonic() + self._timeout):
             raise Unavailable("no member served the call in time")
         try:
             if not self._has_started:

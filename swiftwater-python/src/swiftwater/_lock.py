@@ -2,22 +2,27 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from time import monotonic
-from typing import Any
+from contextvars import ContextVar
+from typing import Any, Generic
 
-from . import txn
+from ._clock import monotonic
 from ._errors import Error, LeaseLost, LockLost, LockTimeout, OutcomeUnknown, Unavailable
 from ._handle import Handle
 from ._leased_key import LeasedKey
 from ._runtime import Permits
+from ._space import Space
+from ._steps import Condition
 from ._transport import Transport
-from ._values import Data, encode, milliseconds, to_bytes
+from ._values import Data, K, milliseconds
 from ._waiter import Waiter
 from .v1 import kv_pb2 as kv
 from .v1 import lease_pb2
 
+# The locks whose blocks the current context has entered.
+entered: ContextVar[tuple[Lock[Any], ...]] = ContextVar("swiftwater.entered", default=())
 
-class Lock(Handle):
+
+class Lock(Handle, Generic[K]):
     """A lock, or the office that an election grants.
 
     A `with` block runs only with the lock. It releases the lock at its end, and raises `LockLost` if the lock was lost meanwhile, or if no
@@ -25,14 +30,13 @@ class Lock(Handle):
     from the same thread or task.
     """
 
-    def __init__(self, transport: Transport, name: Data, value: Data, ttl: float, wait: float | None,
-                 on_lost: Callable[[], object] | None) -> None:
-        super().__init__(transport)
-        if not name:
-            raise ValueError("a lock needs a name")
+    def __init__(self, transport: Transport, space: Space[K, Any, Any], name: Data, value: kv.Value, ttl: float, wait: float | None,
+                 on_lost: Callable[[], object] | None, timeout: float | None) -> None:
+        super().__init__(transport, timeout)
         milliseconds(ttl)
-        self._name = to_bytes(name)
-        self._value = encode(value)
+        self._space = space
+        self._name = space.lock_name(name)
+        self._value = value
         self._ttl = ttl
         self._wait = math.inf if wait is None else wait
         self._on_lost = on_lost
@@ -42,11 +46,11 @@ class Lock(Handle):
         self._entrance = Permits(transport.runtime)
         self._inside: object = None
 
-    async def __aenter__(self) -> Lock:
+    async def __aenter__(self) -> Lock[K]:
         self._transport.check_usable()
         caller = self._transport.runtime.caller()
         if self._inside == caller:
-            raise Error(f"this thread or task already holds the lock {self._name!r}: locks are not reentrant")
+            raise Error(self._reentry())
         until = monotonic() + self._wait
         if not await self._entrance.acquire(until):
             raise LockTimeout(f"another thread or task holds the lock {self._name!r}")
@@ -60,6 +64,7 @@ class Lock(Handle):
             await self._leave(error)
             raise
         self._inside = caller
+        entered.set((*entered.get(), self))
         return self
 
     async def __aexit__(self, _: object, raised: BaseException | None, __: object) -> None:
@@ -74,8 +79,8 @@ class Lock(Handle):
         return self._held.revision
 
     @property
-    def key(self) -> bytes:
-        return self._held.key
+    def key(self) -> K:
+        return self._space.relative(self._held.key)
 
     @property
     def lost(self) -> Any:
@@ -83,9 +88,10 @@ class Lock(Handle):
         return self._held.lease.lost
 
     @property
-    def fence(self) -> kv.Comparison:
-        """A condition for `Client.transact`. The cluster evaluates it, so it also stops a holder that was paused."""
-        return txn.created(self.key, "==", self.token)
+    def fence(self) -> Condition:
+        """A condition for `transact` in any scope. The cluster evaluates it, so it also stops a holder that was paused."""
+        fence = self._held.fence
+        return Condition(lambda _: fence)
 
     def check(self) -> None:
         """Raises `LockLost` unless the lock is still held, as far as this client knows. It makes no call."""
@@ -94,12 +100,12 @@ class Lock(Handle):
         except LeaseLost as error:
             raise self._loss(str(error)) from None
 
-    async def release(self) -> None:
+    async def release(self, *, timeout: float | None = None) -> None:
         """Frees the lock, and sets `lost` if it was broken. If no member answers, it raises, and the lock expires by itself."""
         if self._transport.is_inherited:
             self._transport.check_usable()
         place = self._newest
-        await self._release(None)
+        await self._release(None, timeout)
         if place and place.failure and not place.lease._is_revoked:
             kind = OutcomeUnknown if isinstance(place.failure, OutcomeUnknown) else Unavailable
             raise kind(f"could not release the lock {self._name!r}, which expires after its time to live: {place.failure}")
@@ -113,7 +119,7 @@ class Lock(Handle):
     def _loss(self, why: str) -> LockLost:
         return LockLost(f"the lock {self._name!r} is lost: its {why}")
 
-    async def _started(self) -> Lock:
+    async def _started(self) -> Lock[K]:
         if self._has_started:
             raise Error(f"the lock {self._name!r} was already used: acquire it again with `async with`")
         self._transport.check_usable()
@@ -123,16 +129,27 @@ class Lock(Handle):
         return self
 
     async def _acquire(self, until: float) -> None:
+        if any(self._waits_for(each) for each in entered.get()):
+            raise (Error if until == math.inf else LockTimeout)(self._reentry())
         request = lease_pb2.LockRequest(name=self._name, value=self._value)
-        self._newest = await Waiter(self._transport, request, self._ttl, until).acquire(self._on_lost)
+        self._newest = await Waiter(self._transport, request, self._ttl, until, self._timeout).acquire(self._on_lost)
 
-    async def _release(self, raised: BaseException | None) -> None:
+    def _waits_for(self, other: Lock[Any]) -> bool:
+        """Whether the caller is inside the other lock's block, and so could never get this one."""
+        is_same = other._name == self._name and other._transport is self._transport
+        return is_same and other._inside == self._transport.runtime.caller() and not other._held.lease._ended.is_set()
+
+    def _reentry(self) -> str:
+        return f"this thread or task already holds the lock {self._name!r}: locks are not reentrant"
+
+    async def _release(self, raised: BaseException | None, timeout: float | None = None) -> None:
         self._is_unclaimed = False
         if self._newest:
-            await self._newest.lease._release(raised)
+            await self._newest.lease._release(raised, timeout)
 
     async def _leave(self, raised: BaseException | None) -> None:
         self._inside = None
+        entered.set(tuple(each for each in entered.get() if each._inside))
         try:
             await self._release(raised)
         finally:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import random
-from time import monotonic
 from typing import Any, Literal
 
+from ._clock import monotonic
 from ._errors import Error, OutcomeUnknown, Refused, Unavailable
 
 # A read is harmless to repeat. A write is too, but its caller must learn of an unknown outcome. "once" is never sent twice.
@@ -46,6 +46,10 @@ class Retry:
         self.patience = patience
         # An earlier attempt may have been applied.
         self.is_in_doubt = False
+        # When the earliest attempt that may have been applied was sent.
+        self.sent_at = 0.0
+        # The call cannot work while any member is too old for it, so one such member ends it.
+        self.needs_every_member = False
         self._kind = kind
         self._failures = 0
         self._timeouts = 0
@@ -65,6 +69,9 @@ class Retry:
         self._failures += 1
         pause = random.uniform(0.005, 0.01) * 2 ** min(self._failures // members, 5)
         if code == "UNIMPLEMENTED":
+            if self.needs_every_member:
+                self.is_in_doubt = False
+                raise Refused(message, code) from None
             self._too_old.add((endpoint, address))
             if len(self._too_old) >= members:
                 raise Refused(self._describe("no endpoint knows this call"), code) from None

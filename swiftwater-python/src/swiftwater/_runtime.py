@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Coroutine, Iterable
-from time import monotonic
 from typing import Any, Protocol, TypeVar
 
 import grpc
+
+from ._clock import Timer, monotonic
 
 T = TypeVar("T")
 Job = Coroutine[Any, Any, None]
@@ -28,6 +29,7 @@ class Signal(Protocol):
 
 class Runtime(Protocol):
     has_event_loop: bool
+    timer: Timer
 
     def signal(self) -> Signal: ...
 
@@ -46,7 +48,16 @@ class Runtime(Protocol):
     def caller(self) -> object:
         """The current thread or task."""
 
+    def is_running(self) -> bool:
+        """False while background work stands still, because its event loop does."""
+
     def spawn(self, name: str, job: Job) -> None: ...
+
+    def call_at(self, deadline: float, action: Callable[[], None]) -> int:
+        """Returns an alarm of `timer`. The action must not block."""
+
+    async def yield_turn(self) -> None:
+        """Lets the tasks run that are ready."""
 
     async def finish(self, job: Job, seconds: float) -> None:
         """Waits that long for a job, which then goes on in the background. Cancelling a task does not cancel the job."""
@@ -62,6 +73,9 @@ class Runtime(Protocol):
     async def close(self, channels: list[Any]) -> None: ...
 
     async def call(self, method: Any, request: Any, timeout: float, metadata: Any) -> Any: ...
+
+    def stream_method(self, channel: Any, path: str, encode: Any, decode: Any) -> Any:
+        """The method for `open_stream`."""
 
     def open_stream(self, method: Any, request: Any, metadata: Any) -> Any: ...
 

@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import threading
 
+from ._clock import monotonic
 from ._errors import Unavailable
 from ._runtime import Permits, Runtime
 from .v1 import kv_pb2
@@ -12,15 +13,22 @@ class Session:
 
     # The cluster remembers a session's newest 256 writes.
     WINDOW = 200
+    # The cluster forgets a session after 30 minutes without a write. A write whose first response is lost then has an unknown outcome.
+    IDLE_SECONDS = 25 * 60
 
     def __init__(self, runtime: Runtime, session_id: int) -> None:
         self._id = session_id
+        self.used_at = monotonic()
         self._next = 1
         # Invariant: each sequence number from `_oldest` up to `_next` has taken one permit.
         self._oldest = 1
         self._room = Permits(runtime, self.WINDOW)
         self._ended: set[int] = set()
         self._mutex = threading.RLock()
+
+    @property
+    def may_expire(self) -> bool:
+        return monotonic() >= self.used_at + self.IDLE_SECONDS
 
     async def begin(self, request_id: kv_pb2.RequestId, deadline: float) -> None:
         if not await self._room.acquire(deadline):

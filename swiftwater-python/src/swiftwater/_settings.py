@@ -13,7 +13,17 @@ from .v1 import auth_pb2
 
 
 def variable(name: str) -> str | None:
-    return os.environ.get(f"SWIFTWATER_{name}") or None
+    """An empty value usually comes from a variable that was never set. A default would then reach another cluster, or skip TLS."""
+    value = os.environ.get(f"SWIFTWATER_{name}")
+    if value is not None and not value.strip():
+        raise ValueError(f"SWIFTWATER_{name} is empty: give it a value, or unset it")
+    return value
+
+
+def check_timeout(timeout: float) -> float:
+    if not timeout > 0:
+        raise ValueError(f"timeout must be positive or None, not {timeout!r}")
+    return timeout
 
 
 def check_token(token: str) -> str:
@@ -29,10 +39,10 @@ class Settings:
         # The environment's credentials are meant for the environment's cluster only.
         if endpoints is None:
             endpoints = variable("ENDPOINTS") or "127.0.0.1:7401"
-            ca = ca or variable("CA")
-            cert = cert or variable("CERT")
-            key = key or variable("KEY")
-            token = token or (variable("TOKEN") if user is None else None)
+            ca = variable("CA") if ca is None else ca
+            cert = variable("CERT") if cert is None else cert
+            key = variable("KEY") if key is None else key
+            token = token or (os.environ.get("SWIFTWATER_TOKEN") if user is None else None)
         words = endpoints.replace(",", " ").split() if isinstance(endpoints, str) else [each.strip() for each in endpoints if each.strip()]
         if not words:
             raise ValueError("a client needs at least one endpoint")
@@ -43,10 +53,8 @@ class Settings:
                 raise TypeError(f"{name} must be str, not {type(text).__name__}")
         if (cert is None) != (key is None) or (user is None) != (password is None):
             raise ValueError("cert and key must be given together, and so must user and password")
-        if timeout is not None and not timeout > 0:
-            raise ValueError(f"timeout must be positive or None, not {timeout!r}")
         self.endpoints = [parse(each) for each in words]
-        self.timeout = timeout or math.inf
+        self.timeout = math.inf if timeout is None else check_timeout(timeout)
         self.login = None if user is None else auth_pb2.SignInRequest(user=user, password=password)
         self.token = check_token(token or "")
         uses_tls = ca is not None or cert is not None or any(each.startswith("https://") for each in words)

@@ -4,18 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-import math
 import os
 import socket
 import weakref
-from collections.abc import Callable
+from collections.abc import AsyncGenerator, Callable
+from contextlib import suppress
+from functools import partial
 from typing import Any, Literal
 
 import grpc
 
+from ._clock import Timer, grpc_timeout, monotonic
+from ._connection import CLOSED_CHANNEL, HEALTH_CHECK
 from ._errors import Error
 from ._forks import PARENT, forks
-from ._runtime import CallFailed, Job, Options, seconds_until
+from ._runtime import CallFailed, Job, Options
+
+# The longest wait for grpcio to report the end of cancelled calls.
+DRAIN_SECONDS = 0.1
 
 
 def wake(waiter: asyncio.Future[None]) -> None:
@@ -23,10 +29,17 @@ def wake(waiter: asyncio.Future[None]) -> None:
         waiter.set_result(None)
 
 
-class TaskSignal:
-    """Unlike `asyncio.wait_for`, it needs no task for a timeout, and never swallows a cancellation."""
+def post(loop: asyncio.AbstractEventLoop, action: Callable[..., None], *arguments: object) -> None:
+    # The loop may be closed.
+    with suppress(RuntimeError):
+        loop.call_soon_threadsafe(action, *arguments)
 
-    def __init__(self) -> None:
+
+class TaskSignal:
+    """Unlike `asyncio.wait_for`, it needs no task for a timeout, never swallows a cancellation, and ignores the loop's clock."""
+
+    def __init__(self, timer: Timer) -> None:
+        self._timer = timer
         self._is_set = False
         self._waiters: set[asyncio.Future[None]] = set()
 
@@ -42,12 +55,12 @@ class TaskSignal:
         if not self._is_set:
             loop = asyncio.get_running_loop()
             waiter = loop.create_future()
+            alarm = self._timer.at(deadline, partial(post, loop, wake, waiter))
             self._waiters.add(waiter)
-            timer = loop.call_later(seconds_until(deadline), wake, waiter)
             try:
                 await waiter
             finally:
-                timer.cancel()
+                self._timer.cancel(alarm)
                 self._waiters.remove(waiter)
         return self._is_set
 
@@ -72,9 +85,15 @@ class Tasks:
         self._loop: asyncio.AbstractEventLoop | None = None
         # A loop refers to its tasks only weakly.
         self._tasks: set[asyncio.Task[None]] = set()
+        self.timer = Timer()
+        self._channels: weakref.WeakSet[Any] = weakref.WeakSet()
+        self._calls: weakref.WeakSet[Any] = weakref.WeakSet()
+        # A call may have been cancelled, or have been left open, since the last drain.
+        self._needs_drain = False
+        self._shutdown = self._drain_at_shutdown()
 
     def signal(self) -> TaskSignal:
-        return TaskSignal()
+        return TaskSignal(self.timer)
 
     def event(self, is_due: Callable[[], bool]) -> asyncio.Event:
         return TaskEvent(is_due)
@@ -83,6 +102,10 @@ class Tasks:
         if not self._loop:
             self._loop = asyncio.get_running_loop()
             self._process = os.getpid()
+            # Starting a thread blocks the loop, which is better done now than in the middle of a burst.
+            self.timer.start()
+            with suppress(StopIteration):
+                self._shutdown.asend(None).__await__().send(None)
 
     def foreign_owner(self) -> str:
         if not self._loop:
@@ -100,15 +123,26 @@ class Tasks:
     def caller(self) -> object:
         return asyncio.current_task()
 
+    def is_running(self) -> bool:
+        return self._loop is not None and self._loop.is_running()
+
     def spawn(self, name: str, job: Job) -> None:
         self._start(name, job)
+
+    def call_at(self, deadline: float, action: Callable[[], None]) -> int:
+        return self.timer.at(deadline, partial(post, asyncio.get_running_loop(), action))
+
+    async def yield_turn(self) -> None:
+        loop = asyncio.get_running_loop()
+        waiter = loop.create_future()
+        loop.call_soon(wake, waiter)
+        await waiter
 
     async def finish(self, job: Job, seconds: float) -> None:
         task = self._start("cleanup", job)
         # If the caller gives up, nobody is interested in the job's error.
         task.add_done_callback(lambda _: task.cancelled() or task.exception())
-        await asyncio.wait([task], timeout=None if seconds == math.inf else seconds)
-        if task.done():
+        if await self._wait_for(task, monotonic() + seconds):
             task.result()
 
     async def call_back(self, callback: Callable[..., object], *arguments: object) -> None:
@@ -121,23 +155,36 @@ class Tasks:
     def channel(self, owner: object, target: str, credentials: grpc.ChannelCredentials | None, options: Options) -> grpc.aio.Channel:
         forks.check(is_asyncio=True)
         channel = grpc.aio.secure_channel(target, credentials, options) if credentials else grpc.aio.insecure_channel(target, options)
+        self._channels.add(channel)
         weakref.finalize(owner, self._close_soon, channel).atexit = False
         return channel
 
     async def close(self, channels: list[Any]) -> None:
-        for channel in channels:
-            await channel.close()
+        try:
+            await self._drain()
+        finally:
+            for channel in channels:
+                await channel.close()
         # Otherwise a loop that closes next would complain of pending tasks.
-        if others := self._tasks - {asyncio.current_task()}:
-            await asyncio.wait(others, timeout=0.5)
+        deadline = monotonic() + 0.5
+        for task in self._tasks - {asyncio.current_task()}:
+            await self._wait_for(task, deadline)
+        # The loop may be running this generator already.
+        with suppress(RuntimeError):
+            await self._shutdown.aclose()
+        self.timer.close()
 
     async def call(self, method: Any, request: Any, timeout: float, metadata: Any) -> Any:
-        call = method(request, timeout=timeout, metadata=metadata)
+        call = method(request, timeout=grpc_timeout(timeout), metadata=metadata)
+        self._calls.add(call)
         await self._outlast(call, call)
         return await call
 
+    def stream_method(self, channel: Any, path: str, encode: Any, decode: Any) -> Any:
+        return channel.unary_stream(path, encode, decode)
+
     def open_stream(self, method: Any, request: Any, metadata: Any) -> Any:
-        return method(request, metadata=metadata)
+        return self._track(method(request, metadata=metadata))
 
     async def read(self, stream: Any) -> Any:
         reading = asyncio.ensure_future(stream.read())
@@ -147,7 +194,7 @@ class Tasks:
         return None if message is grpc.aio.EOF else message
 
     def begin(self, method: Any, request: Any, timeout: float) -> Any:
-        return method(request, timeout=timeout)
+        return self._track(method(request, timeout=grpc_timeout(timeout)))
 
     async def code(self, call: Any) -> Any:
         return await call.code()
@@ -159,10 +206,45 @@ class Tasks:
         try:
             await waiter
         except asyncio.CancelledError:
-            call.cancel()
+            self._track(call).cancel()
             raise
         if work.cancelled():
             raise CallFailed(grpc.StatusCode.CANCELLED)
+
+    def _track(self, call: Any) -> Any:
+        self._calls.add(call)
+        self._needs_drain = True
+        return call
+
+    async def _drain(self) -> None:
+        """Cancels all calls, and waits until grpcio has reported that. A later loop would get those reports, and log errors for them.
+
+        grpcio has no call for this. But it reports in order, so a new call on each channel ends after the cancelled ones.
+        """
+        has_cancelled = any([call.cancel() for call in list(self._calls)])
+        if not has_cancelled and not self._needs_drain:
+            return
+        self._needs_drain = False
+        checks: list[Any] = []
+        for channel in list(self._channels):
+            with suppress(*CLOSED_CHANNEL):
+                checks.append(channel.unary_unary(HEALTH_CHECK)(b"", timeout=grpc_timeout(DRAIN_SECONDS)))
+        await asyncio.gather(*(check.code() for check in checks), return_exceptions=True)
+
+    async def _drain_at_shutdown(self) -> AsyncGenerator[None, None]:
+        """`asyncio.run` closes the open generators last, which is the only notice that a loop gives of its end."""
+        try:
+            yield
+        finally:
+            if self._process == os.getpid():
+                self.timer.close()
+                await self._drain()
+
+    async def _wait_for(self, task: asyncio.Task[None], deadline: float) -> bool:
+        done = self.signal()
+        task.add_done_callback(lambda _: done.set())
+        await done.wait_until(deadline)
+        return task.done()
 
     def _start(self, name: str, job: Job) -> asyncio.Task[None]:
         task = asyncio.create_task(job, name=f"swiftwater-{name}")

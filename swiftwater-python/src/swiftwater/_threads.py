@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import functools
 import importlib
 import math
@@ -16,6 +17,7 @@ from typing import Any, cast
 
 import grpc
 
+from ._clock import Timer, grpc_timeout
 from ._errors import Error
 from ._forks import PARENT, forks, uses_gevent
 from ._runtime import Job, Options, T, seconds_until
@@ -83,6 +85,7 @@ class Threads:
         self._uses_gevent = uses_gevent()
         if self._uses_gevent:
             adapt_to_gevent()
+        self.timer = Timer()
 
     def signal(self) -> ThreadSignal:
         return ThreadSignal()
@@ -104,8 +107,17 @@ class Threads:
     def caller(self) -> object:
         return threading.get_ident()
 
+    def is_running(self) -> bool:
+        return True
+
     def spawn(self, name: str, job: Job) -> None:
         self._start(name, job)
+
+    def call_at(self, deadline: float, action: Callable[[], None]) -> int:
+        return self.timer.at(deadline, action)
+
+    async def yield_turn(self) -> None:
+        pass
 
     async def finish(self, job: Job, seconds: float) -> None:
         if seconds == math.inf:
@@ -134,15 +146,25 @@ class Threads:
             for channel in channels:
                 channel.close()
 
+        self.timer.close()
         # A channel waits for its calls to return. In a signal handler, one of those may be further up the stack.
         await self.finish(close_all(), 1)
 
     async def call(self, method: Any, request: Any, timeout: float, metadata: Any) -> Any:
         forks.begin_call()
         try:
-            return enter_grpc(method, request, timeout, metadata)
+            return enter_grpc(method, request, grpc_timeout(timeout), metadata)
         finally:
             forks.end_call()
+
+    def stream_method(self, channel: Any, path: str, encode: Any, decode: Any) -> Any:
+        method = channel.unary_stream(path, encode, decode)
+        if type(method).__module__ == "grpc._channel":
+            return method
+        # OpenTelemetry's instrumentation turns such a stream into a generator, which cannot be cancelled. It leaves a bidirectional one
+        # intact, which is the same on the wire, but costs a thread for the request.
+        bidirectional = channel.stream_stream(path, encode, decode)
+        return lambda request, timeout, metadata: bidirectional(iter([copy.copy(request)]), timeout, metadata)
 
     def open_stream(self, method: Any, request: Any, metadata: Any) -> Any:
         if (patcher := sys.modules.get("eventlet.patcher")) and patcher.is_monkey_patched("thread"):
@@ -153,7 +175,7 @@ class Threads:
         return enter_grpc(next, stream, None)
 
     def begin(self, method: Any, request: Any, timeout: float) -> Any:
-        return method.future(request, timeout)
+        return method.future(request, grpc_timeout(timeout))
 
     async def code(self, call: Any) -> Any:
         return call.code()

@@ -3,118 +3,171 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import contextmanager
-from time import monotonic
-from typing import Any
+from typing import Any, Generic, overload
 
-from . import txn
-from ._errors import Error, LockLost, Refused, Unavailable
-from ._runtime import Permits, T
+from ._clock import monotonic
+from ._errors import Error, LockLost, Unavailable
+from ._requests import LeaseLike, increment_request, incremented, set_request
+from ._retry import Retry
+from ._runtime import T
+from ._snapshot import Snapshot
+from ._space import Space
+from ._steps import Condition, build
 from ._transport import Transport
-from ._values import Data, Entry, Listing, NewValue, Value, decode, decode_optional, select, to_bytes
+from ._values import Data, K, Listing, NewValue, V, decode, prefix_end
 from .v1 import kv_pb2 as kv
 
 
-def contains(request: kv.RangeRequest, key: bytes) -> bool:
-    if request.HasField("span"):
-        return key >= request.span.start and (not request.span.end or key < request.span.end)
-    return key.startswith(request.prefix)
+def span_of(request: kv.RangeRequest) -> kv.KeySpan:
+    is_span = request.HasField("span")
+    start = request.span.start if is_span else request.prefix
+    end = request.span.end if is_span else prefix_end(request.prefix)
+    return kv.KeySpan(start=max(start, request.start_after + b"\0") if request.start_after else start, end=end)
 
 
-class Transaction:
-    """The argument of the function in `Client.atomically`. It reads at one revision, and sees its own writes.
+def contains(span: kv.KeySpan, key: bytes) -> bool:
+    return key >= span.start and (not span.end or key < span.end)
 
-    `set` and `delete` make no call: the writes are sent together when the function has returned.
+
+class Transaction(Generic[K, V]):
+    """The argument of the function in `atomically`. It reads at one revision, and sees its own writes.
+
+    `set` and `delete` make no call: the writes are sent together when the function has returned. All reads must have ended by then.
     """
 
-    def __init__(self, transport: Transport) -> None:
+    def __init__(self, transport: Transport, space: Space[K, V, Any], timeout: float) -> None:
         self._transport = transport
-        # 0 until the first read has chosen it.
-        self._revision = 0
-        self._first_read = Permits(transport.runtime)
-        # By their encoding, so that a repeated read counts once.
-        self._conditions: dict[bytes, kv.Comparison] = {}
-        self._writes: dict[bytes, kv.Operation] = {}
-        # The store no longer has the revision.
-        self._is_outdated = False
+        self._space = space
+        self._timeout = timeout
+        self._snapshot = Snapshot(transport)
+        # The revision of each key that was read, and the start and end of each range.
+        self._revisions: dict[bytes, int] = {}
+        self._spans: set[tuple[bytes, bytes]] = set()
+        # None for a deletion.
+        self._writes: dict[bytes, kv.SetRequest | None] = {}
+        # One item for each read in progress.
+        self._reads: list[None] = []
         self._is_over = False
+        # A task or thread used the transaction after the function had returned.
+        self._is_overrun = False
 
-    async def get(self, key: Data) -> Value | None:
+    async def get(self, key: Data, *, timeout: float | None = None) -> V | None:
         """The value, or None for a missing key."""
         self._check_open()
-        key = to_bytes(key)
-        if write := self._writes.get(key):
-            return decode_optional(write.set.value)
+        absolute = self._space.absolute(key)
+        if absolute in self._writes:
+            return self._own_value(absolute)
+        return self._space.value(absolute, (await self._get(absolute, timeout)).value)
 
-        def read() -> Awaitable[Any]:
-            get = kv.Operation(get=kv.GetRequest(key=key, at_revision=self._revision))
-            # Unlike a `GetResponse`, the response of a transaction has the store's revision.
-            return self._transport.call("KV/Transact", kv.TransactRequest(operations=[get]))
+    async def get_many(self, keys: Iterable[Data], *, timeout: float | None = None) -> list[V | None]:
+        """The values, in the order of the keys, with None for a missing key."""
+        self._check_open()
+        absolute = self._space.absolute_all(keys)
+        unwritten = [key for key in dict.fromkeys(absolute) if key not in self._writes]
+        retry = self._retry(timeout)
+        found = await self._read(self._snapshot.get_many(unwritten, retry)) if unwritten else {}
+        self._revisions.update((key, response.revision) for key, response in found.items())
+        return [self._space.value(key, found[key].value) if key in found else self._own_value(key) for key in absolute]
 
-        found = (await self._read(read)).results[0].get
-        self._require(txn.revision(key, "==", found.revision))
-        return decode_optional(found.value)
-
-    async def range(self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None, limit: int = 0) -> Listing:
+    async def range(self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None,
+                    start_after: Data | None = None, limit: int = 0, timeout: float | None = None) -> Listing[K, V]:
         """As `Client.range`. An entry that this transaction has written has 0 for its revisions and version."""
         self._check_open()
-        keys = select(prefix, start, end)
-        request = kv.RangeRequest(**keys, limit=limit)
-        own = {key: write for key, write in self._writes.items() if contains(request, key)}
+        request = self._space.range_request(prefix, start, end, start_after, limit=limit)
+        span = span_of(request)
+        own = {key: write for key, write in self._writes.items() if contains(span, key)}
         if limit:
-            request.limit += sum(write.HasField("delete") for write in own.values())
-
-        def read() -> Awaitable[Listing]:
-            request.at_revision = self._revision
-            return self._transport.range(request)
-
-        listing: Listing = await self._read(read)
-        entries = [entry for entry in listing if entry.key not in own]
-        entries += [Entry(key, decode(write.set.value), 0, 0, 0, write.set.lease) for key, write in own.items() if write.HasField("set")]
-        listing[:] = sorted(entries, key=lambda entry: entry.key)[:limit or None]
-        if limit and len(listing) == limit:
-            # Keys after the last entry cannot change the result.
-            keys = select(None, request.prefix or request.span.start, listing[-1].key)
-        # This condition sees keys that enter the range. Only a key's own condition sees its deletion.
-        self._require(kv.Comparison(**keys, relation="LESS", modified=self._revision + 1))
-        for entry in listing:
-            if entry.key not in own:
-                self._require(txn.revision(entry.key, "==", entry.revision))
+            request.limit += sum(write is None for write in own.values())
+        pages = await self._read(self._snapshot.range(request, self._retry(timeout)))
+        entries = {entry.key: entry for page in pages for entry in page.entries}
+        for key, write in own.items():
+            stored = entries.pop(key, None)
+            if write is not None:
+                entries[key] = kv.KeyValue(key=key, value=write.value, lease=stored.lease if stored and write.keep_lease else write.lease)
+        keys = sorted(entries)[:limit or None]
+        # With a full page, later keys cannot change the result.
+        self._spans.add((span.start, keys[-1] if limit and len(keys) == limit else span.end))
+        self._revisions.update((key, entries[key].revision) for key in keys if key not in own)
+        listing = Listing(self._space.entries(entries[key] for key in keys))
+        listing.revision = self._snapshot.revision
+        listing.cluster_id = pages[0].cluster_id
         return listing
 
-    def set(self, key: Data, value: NewValue, *, ttl: float | None = None, lease: txn._Lease | int | None = None) -> None:
+    @overload
+    def set(self: Transaction[bytes, Any], key: Data, value: NewValue, *, ttl: float | None = None, lease: LeaseLike | int | None = None,
+            keep_ttl: bool = False) -> None: ...
+
+    @overload
+    def set(self, key: Data, value: V, *, ttl: float | None = None, lease: LeaseLike | int | None = None,
+            keep_ttl: bool = False) -> None: ...
+
+    def set(self, key: Data, value: object, *, ttl: float | None = None, lease: LeaseLike | int | None = None,
+            keep_ttl: bool = False) -> None:
         self._check_open()
-        self._writes[to_bytes(key)] = txn.set(key, value, ttl=ttl, lease=lease)
+        self._store(set_request(self._space.absolute(key), self._space.encode(value), ttl, lease, keep_ttl))
 
     def delete(self, key: Data) -> None:
         self._check_open()
-        self._writes[to_bytes(key)] = txn.delete(key)
+        self._writes[self._space.absolute(key)] = None
+
+    async def increment(self, key: Data, by: int = 1, *, ttl: float | None = None, min: int | None = None, max: int | None = None,
+                        timeout: float | None = None) -> int:
+        """As `Client.increment`. It reads the key, so a concurrent change makes the function run again."""
+        self._check_open()
+        absolute = self._space.absolute(key)
+        request = increment_request(absolute, by, ttl, min, max)
+        current = None if absolute in self._writes else (await self._get(absolute, timeout)).value
+        # Another task may have written the key during the read.
+        if absolute in self._writes:
+            write = self._writes[absolute]
+            current = None if write is None else write.value
+        stored = decode(current) if current is not None and current.WhichOneof("kind") else None
+        total = incremented(request, stored)
+        value = kv.Value(data=b"%d" % total)
+        self._store(set_request(absolute, value, ttl) if stored is None else kv.SetRequest(key=absolute, value=value, keep_lease=True))
+        return total
+
+    def _store(self, request: kv.SetRequest) -> None:
+        """The commit has one write for each key, so an expiry that is kept may be that of an earlier write."""
+        if request.keep_lease and request.key in self._writes:
+            earlier = self._writes[request.key]
+            if earlier is None:
+                request = kv.SetRequest(key=request.key, value=request.value, lease=request.lease, ttl_ms=request.ttl_ms)
+            else:
+                request = kv.SetRequest(key=request.key, value=request.value, lease=earlier.lease, ttl_ms=earlier.ttl_ms,
+                                        keep_lease=earlier.keep_lease, may_create=earlier.may_create)
+        self._writes[request.key] = request
+
+    def _own_value(self, key: bytes) -> V | None:
+        write = self._writes[key]
+        return None if write is None else self._space.value(key, write.value)
+
+    def _retry(self, timeout: float | None) -> Retry:
+        return self._transport.retry("read", self._timeout if timeout is None else timeout)
+
+    async def _get(self, key: bytes, timeout: float | None) -> kv.GetResponse:
+        found = await self._read(self._snapshot.get(key, self._retry(timeout)))
+        self._revisions[key] = found.revision
+        return found
+
+    async def _read(self, read: Awaitable[T]) -> T:
+        self._reads.append(None)
+        try:
+            result = await read
+            self._check_open()
+            return result
+        except Exception:
+            self._is_overrun |= self._is_over
+            raise
+        finally:
+            self._reads.pop()
 
     def _check_open(self) -> None:
         if self._is_over:
+            self._is_overrun = True
             raise Error("this transaction has ended: use it only until the function given to `atomically` returns")
-
-    def _require(self, condition: kv.Comparison) -> None:
-        self._conditions[condition.SerializeToString()] = condition
-
-    async def _read(self, read: Callable[[], Awaitable[Any]]) -> Any:
-        if not self._revision:
-            # Concurrent reads wait for the revision of the first.
-            if not await self._first_read.acquire(monotonic() + self._transport.timeout):
-                raise Unavailable("no member served the call in time")
-            try:
-                if not self._revision:
-                    response = await read()
-                    self._revision = response.revision
-                    return response
-            finally:
-                self._first_read.release()
-        try:
-            return await read()
-        except Refused as error:
-            self._is_outdated |= error.code == "OUT_OF_RANGE"
-            raise
 
     @contextmanager
     def _running(self) -> Iterator[None]:
@@ -122,43 +175,68 @@ class Transaction:
         try:
             yield
         except Exception:
-            if not self._is_outdated:
+            if not self._snapshot.is_outdated:
                 raise
         finally:
             self._is_over = True
 
+    def _request(self) -> kv.TransactRequest:
+        request = kv.TransactRequest()
+        for key, revision in self._revisions.items():
+            request.compare.add(key=key, modified=revision)
+        # These conditions see keys that enter a range. Only a key's own condition sees its deletion.
+        for start, end in self._spans:
+            if start < end or not end:
+                request.compare.add(span=kv.KeySpan(start=start, end=end), relation=kv.Comparison.LESS,
+                                    modified=self._snapshot.revision + 1)
+        for key, write in self._writes.items():
+            if write is None:
+                # Unlike `delete`, it does not return the value.
+                request.operations.add().delete_range.key = key
+            else:
+                request.operations.add(set=write)
+        return request
+
     async def _commit(self, fence: kv.Comparison | None) -> bool:
         """Returns False if the function must run again."""
-        if self._is_outdated:
+        # A task that the function has only just created, or cancelled, gets to show that.
+        await self._transport.runtime.yield_turn()
+        if self._snapshot.is_outdated:
             return False
+        if self._reads or self._is_overrun:
+            raise Error("the function given to `atomically` returned while a task or thread was still using the transaction, "
+                        "so nothing was written: wait for all of them")
         # Reads of one revision are serializable as they are.
         if not self._writes and fence is None:
             return True
-        request = kv.TransactRequest(compare=self._conditions.values(), operations=self._writes.values())
+        retry = self._transport.retry("write" if self._writes else "read", self._timeout)
         if fence is None:
-            return bool((await self._transport.write("KV/Transact", request)).succeeded)
+            return bool((await self._transport.write("KV/Transact", self._request(), retry)).succeeded)
         if self._writes:
-            fenced = kv.TransactRequest(compare=[fence], operations=[kv.Operation(transact=request)])
-            response = await self._transport.write("KV/Transact", fenced)
+            fenced = kv.TransactRequest(compare=[fence], operations=[kv.Operation(transact=self._request())])
+            response = await self._transport.write("KV/Transact", fenced, retry)
         else:
-            response = await self._transport.call("KV/Transact", kv.TransactRequest(compare=[fence]))
+            response = await self._transport.call("KV/Transact", kv.TransactRequest(compare=[fence]), retry)
         if not response.succeeded:
             raise LockLost(f"the fence on {fence.key!r} failed, so the transaction wrote nothing: acquire the lock again")
         return all(result.transact.succeeded for result in response.results)
 
 
-async def atomically(transport: Transport, function: Callable[[Transaction], Awaitable[T]], fence: kv.Comparison | None) -> T:
-    if fence is not None and not isinstance(fence, kv.Comparison):
+async def atomically(transport: Transport, space: Space[K, V, Any], function: Callable[[Transaction[K, V]], Awaitable[T]],
+                     fence: Condition | kv.Comparison | None, timeout: float | None) -> T:
+    if fence is not None and not isinstance(fence, (Condition, kv.Comparison)):
         raise TypeError(f"fence must be a condition, such as `lock.fence`, not {type(fence).__name__}")
     transport.check_usable()
-    deadline = monotonic() + transport.timeout
+    comparison = None if fence is None else build(fence, space)
+    timeout = transport.seconds(timeout)
+    deadline = monotonic() + timeout
     conflicts = 0
     while True:
         began = monotonic()
-        transaction = Transaction(transport)
+        transaction = Transaction(transport, space, timeout)
         with transaction._running():
             result = await function(transaction)
-        if await transaction._commit(fence):
+        if await transaction._commit(comparison):
             return result
         conflicts += 1
         # Random pauses of a growing number of runs spread the rivals out.

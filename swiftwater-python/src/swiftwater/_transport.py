@@ -2,26 +2,27 @@
 
 from __future__ import annotations
 
+import asyncio
+import math
 import threading
-import weakref
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
-from time import monotonic
-from typing import Any, Generic
+from typing import Any
 
 import grpc
 
+from ._cached import Cached
+from ._clock import monotonic
+from ._closing import Cleanup, PendingWrites
 from ._connection import CLOSED_CHANNEL, Connection, Metadata, Stream, Watchdog
 from ._endpoint import Endpoint
 from ._errors import Error, LeaseLost, Refused, Unavailable
 from ._forks import PARENT
 from ._gather import Gatherer
-from ._retry import ATTEMPT_SECONDS, Kind, Retry, SessionExpired
+from ._retry import ATTEMPT_SECONDS, SILENT, Kind, Retry, SessionExpired
 from ._runtime import Permits, Runtime, T
 from ._session import Session
-from ._settings import Settings
-from ._values import Listing, decode_entry
-from .v1 import cluster_pb2
+from ._settings import Settings, check_timeout
+from .v1 import cluster_pb2, lease_pb2
 from .v1 import kv_pb2 as kv
 
 # It gets a connection, a timeout and the caller's identity.
@@ -31,40 +32,8 @@ Send = Callable[[Connection, str, Any, float, Metadata], Awaitable[Any]]
 CLOSE_SECONDS = 10
 # More calls at once would only wait for this process, time out, and be taken for the member's silence.
 CONCURRENT_CALLS = 256
-
-
-@dataclass(frozen=True, eq=False)
-class Cleanup:
-    """Work for the closing of a client. Every `begin` runs before any `finish`, which gets a time limit and returns False in an outage."""
-
-    begin: Callable[[], None]
-    finish: Callable[[Transport, float], Awaitable[bool]]
-
-
-class Cached(Generic[T]):
-    """A value that one caller fetches for all."""
-
-    def __init__(self, runtime: Runtime, fetch: Callable[[float], Awaitable[T]]) -> None:
-        self._fetch = fetch
-        self._value: T | None = None
-        self._turn = Permits(runtime)
-
-    async def get(self, deadline: float) -> T:
-        if (value := self._value) is not None:
-            return value
-        if not await self._turn.acquire(deadline):
-            raise Unavailable("no member served the call in time")
-        try:
-            if (value := self._value) is None:
-                value = await self._fetch(deadline)
-                self._value = value
-            return value
-        finally:
-            self._turn.release()
-
-    def discard(self, value: T) -> None:
-        if self._value is value:
-            self._value = None
+# Calls that reach their own deadline must have waited this long in all before the client leaves their member.
+HASTY_SILENCE_SECONDS = 0.5
 
 
 class Transport:
@@ -76,16 +45,23 @@ class Transport:
         self.timeout = settings.timeout
         self.closed = runtime.signal()
         self.is_closing = False
-        self._settings = settings
+        self.settings = settings
         self._endpoints = [Endpoint(runtime, host, port, settings.certificates) for host, port in settings.endpoints]
         self._preferred = self._endpoints[0]
         self._has_connected = False
         self._metadata = Cached(runtime, self._sign_in)
         self._session = Cached(runtime, self._open_session)
         self._places = Permits(runtime, CONCURRENT_CALLS)
-        self._send: Send = Gatherer().call if runtime.has_event_loop else Connection.call
+        # Local reads need no quorum, and releases are exempt from rates, so neither waits behind other calls.
+        self._local_places = Permits(runtime, CONCURRENT_CALLS)
+        self._release_places = Permits(runtime, CONCURRENT_CALLS)
+        self._release_session = Cached(runtime, self._open_session)
+        self.pending = PendingWrites(runtime)
+        # Until then, locks use the calls of a cluster that is not fully upgraded.
+        self.contends_from = -math.inf
+        self.send: Send = Gatherer().call if runtime.has_event_loop else Connection.call
         self._watchdog = Watchdog(runtime, self.closed)
-        self._cleanups: weakref.WeakSet[Cleanup] = weakref.WeakSet()
+        self._cleanups: set[Cleanup] = set()
         self._mutex = threading.RLock()
 
     @property
@@ -96,9 +72,9 @@ class Transport:
     def successor(self, runtime: Runtime) -> Transport:
         """Replaces this transport for a new owner. Within one process, it takes over the cleanups."""
         self.runtime.abandon(self)
-        successor = Transport(runtime, self._settings, self._newest)
+        successor = Transport(runtime, self.settings, self._newest)
         if not self.is_inherited:
-            successor._cleanups.update(self._cleanups)
+            successor._cleanups = self._cleanups
         return successor
 
     def for_cleanup(self) -> Transport:
@@ -107,63 +83,80 @@ class Transport:
             self.check_usable()
         return self._newest() if self.runtime.foreign_owner() else self
 
-    def retry(self, kind: Kind = "read", patience: float = ATTEMPT_SECONDS) -> Retry:
-        return Retry(monotonic() + self.timeout, kind, patience)
+    def seconds(self, timeout: float | None) -> float:
+        """A call's own timeout, or else the client's."""
+        return self.timeout if timeout is None else check_timeout(timeout)
 
-    async def call(self, name: str, request: Any, retry: Retry | None = None) -> Any:
-        retry = retry or self.retry()
-        return await self._run_in_turn(lambda to, timeout, metadata: self._send(to, name, request, timeout, metadata), retry)
+    def retry(self, kind: Kind = "read", timeout: float | None = None) -> Retry:
+        return Retry(monotonic() + self.seconds(timeout), kind)
 
-    async def write(self, name: str, request: Any, retry: Retry | None = None) -> Any:
-        self.check_usable()
-        retry = retry or self.retry("write")
-        while True:
-            session = await self._session.get(retry.deadline)
-            await session.begin(request.request_id, retry.deadline)
-            try:
-                return await self.call(name, request, retry)
-            except SessionExpired:
-                self._session.discard(session)
-            except Refused as error:
-                # In a write, only a lease can be missing.
-                raise (LeaseLost(str(error)) if error.code == "NOT_FOUND" else error) from None
-            finally:
-                session.end(request.request_id)
+    async def call(self, name: str, request: Any, retry: Retry) -> Any:
+        def attempt(to: Connection, timeout: float, metadata: Metadata) -> Awaitable[Any]:
+            return self.send(to, name, request, timeout, metadata)
+
+        return await self.run_in_turn(attempt, retry, self._places_for(request))
+
+    async def write(self, name: str, request: Any, retry: Retry) -> Any:
+        def send() -> Awaitable[Any]:
+            self._check_open(self.pending.is_sealed)
+            return self.call(name, request, retry)
+
+        self._check_open(self.is_closing)
+        return await self._write_in(self._session, request, retry, send)
+
+    async def prepare_release(self, deadline: float) -> None:
+        """Opening a session is not exempt from rates, so it must not wait until the release."""
+        await self._fresh_session(self._release_session, deadline)
+
+    async def release(self, request: kv.TransactRequest, retry: Retry) -> Any:
+        return await self._write_in(self._release_session, request, retry, lambda: self._call_urgently("KV/Transact", request, retry))
+
+    async def revoke(self, request: lease_pb2.LeaseRevokeRequest, retry: Retry) -> None:
+        await self._call_urgently("Lease/Revoke", request, retry)
 
     async def stream(self, name: str, request: Any, retry: Retry, read: Callable[[Stream], Awaitable[T]]) -> T:
-        def attempt(to: Connection, _: float, metadata: Metadata) -> Awaitable[T]:
-            return read(Stream(self.runtime.open_stream(to.method(name), request, metadata), to, retry.patience, self._watchdog))
+        return await self.run_in_turn(lambda to, _, metadata: read(self._open_stream(to, name, request, metadata, retry)), retry)
 
-        return await self._run_in_turn(attempt, retry)
-
-    async def collect(self, name: str, request: Any) -> list[Any]:
+    async def collect(self, name: str, request: Any, retry: Retry) -> list[Any]:
         """All messages of a stream. Once they flow, the timeout no longer applies."""
-        async def read_all(stream: Stream) -> list[Any]:
-            messages = [await stream.read(retry.deadline)]
-            while (message := await stream.read()) is not None:
-                messages.append(message)
-            return messages
+        def attempt(to: Connection, _: float, metadata: Metadata) -> Awaitable[list[Any]]:
+            return self.collect_at(to, name, request, metadata, retry)
 
-        retry = self.retry()
-        return await self.stream(name, request, retry, read_all)
+        return await self.run_in_turn(attempt, retry, self._places_for(request))
 
-    async def range(self, request: kv.RangeRequest) -> Listing:
-        pages = await self.collect("KV/Range", request)
-        listing = Listing(decode_entry(entry.key, entry) for page in pages for entry in page.entries)
-        listing.revision = pages[0].revision
-        listing.cluster_id = pages[0].cluster_id
-        return listing
+    async def collect_at(self, to: Connection, name: str, request: Any, metadata: Metadata, retry: Retry) -> list[Any]:
+        """One attempt of `collect`."""
+        stream = self._open_stream(to, name, request, metadata, retry)
+        messages = [await stream.read(retry.deadline)]
+        while (message := await stream.read()) is not None:
+            messages.append(message)
+        return messages
+
+    async def run_in_turn(self, attempt: Attempt[T], retry: Retry, places: Permits | None = None) -> T:
+        """Renewals of leases cannot wait, and call `run` directly."""
+        self.check_usable()
+        places = places or self._places
+        if not await places.acquire(retry.deadline):
+            raise retry.final(Unavailable(f"{CONCURRENT_CALLS} earlier calls of this client are still unanswered"))
+        try:
+            return await self.run(attempt, retry)
+        finally:
+            places.release()
 
     async def run(self, attempt: Attempt[T], retry: Retry, signs_in: bool = True) -> T:
-        may_sign_in_again = signs_in and self._settings.login is not None
+        may_sign_in_again = signs_in and self.settings.login is not None
         try:
             while True:
                 self.check_usable()
                 metadata = await self._metadata.get(retry.deadline) if signs_in else ()
                 endpoint = self._preferred
                 connection = None
+                sent_at = math.inf
                 try:
                     connection = await endpoint.connect(retry.attempt_timeout())
+                    sent_at = monotonic()
+                    if not retry.is_in_doubt:
+                        retry.sent_at = sent_at
                     result = await attempt(connection, retry.attempt_timeout(), metadata)
                     self._has_connected = True
                     return result
@@ -172,21 +165,28 @@ class Transport:
                         may_sign_in_again = False
                         self._metadata.discard(metadata)
                     else:
-                        await self.recover(error, endpoint.name, connection, retry)
+                        may_leave = not connection or not was_hasty(error, connection, sent_at, retry)
+                        await self.recover(error, endpoint.name, connection, retry, may_leave)
                 except CLOSED_CHANNEL:
                     self.check_usable()
+                    raise
+                except (asyncio.CancelledError, KeyboardInterrupt):
+                    # With short deadlines, no single call waits long enough to find that its member is frozen.
+                    if connection and connection.count_silence(sent_at) >= ATTEMPT_SECONDS:
+                        self.leave(endpoint.name, connection)
                     raise
         except Error as error:
             raise retry.final(error) from None
 
-    async def recover(self, error: grpc.RpcError, endpoint: str, connection: Connection | None, retry: Retry) -> None:
+    async def recover(self, error: grpc.RpcError, endpoint: str, connection: Connection | None, retry: Retry,
+                      may_leave: bool = True) -> None:
         """Prepares the next attempt, or raises."""
         addresses = sum({each.name: len(each.addresses) or 1 for each in self._endpoints}.values())
         moves_on, pause = retry.judge(error, endpoint, connection.target if connection else "", addresses)
         # Once TLS has worked, a refused certificate is an outage like any other, such as a botched renewal.
         if not self._has_connected:
             retry.check_certificates(addresses)
-        if moves_on:
+        if moves_on and may_leave:
             self.leave(endpoint, connection)
         await self.pause(pause, retry.deadline)
 
@@ -201,23 +201,21 @@ class Transport:
         await self.closed.wait_until(min(monotonic() + seconds, deadline))
 
     def on_close(self, cleanup: Cleanup) -> None:
-        """The cleanup is forgotten when its owner is collected."""
-        self.check_usable()
         with self._mutex:
-            if self.is_closing:
-                raise Error("the client is closed")
+            self._check_open(self.is_closing)
             self._cleanups.add(cleanup)
+
+    def set_cleanup(self, cleanup: Cleanup, is_needed: bool) -> None:
+        if is_needed:
+            self._cleanups.add(cleanup)
+        else:
+            self._cleanups.discard(cleanup)
 
     async def close(self) -> None:
         if self.runtime.foreign_owner():
             return
-        with self._mutex:
-            self.is_closing = True
-            cleanups = list(self._cleanups)
-        for cleanup in cleanups:
-            cleanup.begin()
         try:
-            for cleanup in cleanups:
+            for cleanup in await self._begin_closing():
                 if not await cleanup.finish(self, CLOSE_SECONDS):
                     # The others would only wait for the same outage.
                     break
@@ -233,23 +231,68 @@ class Transport:
         if self.closed.is_set():
             raise Error("the client is closed")
 
-    async def _run_in_turn(self, attempt: Attempt[T], retry: Retry) -> T:
-        """Renewals of leases cannot wait, and call `run` directly."""
+    def _check_open(self, is_closed: bool) -> None:
         self.check_usable()
-        if not await self._places.acquire(retry.deadline):
-            raise retry.final(Unavailable(f"{CONCURRENT_CALLS} earlier calls of this client are still unanswered"))
+        if is_closed:
+            raise Error("the client is closed")
+
+    async def _begin_closing(self) -> list[Cleanup]:
+        """Writes finish first, because they may need the client's leases and locks."""
         try:
-            return await self.run(attempt, retry)
+            # A write whose task was only just created is pending too.
+            await self.runtime.yield_turn()
+            self.is_closing = True
+            await self.pending.drain()
         finally:
-            self._places.release()
+            with self._mutex:
+                self.is_closing = True
+                cleanups = list(self._cleanups)
+            for cleanup in cleanups:
+                cleanup.begin()
+        return cleanups
+
+    def _places_for(self, request: Any) -> Permits:
+        is_local = isinstance(request, (kv.GetRequest, kv.RangeRequest)) and request.consistency == kv.LOCAL
+        return self._local_places if is_local else self._places
+
+    def _open_stream(self, to: Connection, name: str, request: Any, metadata: Metadata, retry: Retry) -> Stream:
+        return Stream(to.open_stream(name, request, metadata), to, retry.patience, self._watchdog)
+
+    async def _call_urgently(self, name: str, request: Any, retry: Retry) -> Any:
+        return await self.run_in_turn(lambda to, timeout, metadata: to.call(name, request, timeout, metadata), retry, self._release_places)
+
+    async def _write_in(self, sessions: Cached[Session], request: Any, retry: Retry, send: Callable[[], Awaitable[Any]]) -> Any:
+        with self.pending:
+            while True:
+                session = await self._fresh_session(sessions, retry.deadline)
+                await session.begin(request.request_id, retry.deadline)
+                try:
+                    response = await send()
+                    session.used_at = retry.sent_at
+                    return response
+                except SessionExpired:
+                    sessions.discard(session)
+                except Refused as error:
+                    # In a write, only a lease can be missing.
+                    raise (LeaseLost(str(error)) if error.code == "NOT_FOUND" else error) from None
+                finally:
+                    session.end(request.request_id)
+
+    async def _fresh_session(self, sessions: Cached[Session], deadline: float) -> Session:
+        session = await sessions.get(deadline)
+        if session.may_expire:
+            sessions.discard(session)
+            return await sessions.get(deadline)
+        return session
 
     async def _open_session(self, deadline: float) -> Session:
-        opened = await self.call("Cluster/OpenSession", cluster_pb2.OpenSessionRequest(), Retry(deadline))
+        request = cluster_pb2.OpenSessionRequest()
+        opened = await self.run(lambda to, timeout, metadata: to.call("Cluster/OpenSession", request, timeout, metadata), Retry(deadline))
         return Session(self.runtime, opened.session_id)
 
     async def _sign_in(self, deadline: float) -> Metadata:
-        token = self._settings.token
-        if login := self._settings.login:
+        token = self.settings.token
+        if login := self.settings.login:
             try:
                 token = (await self.run(lambda to, timeout, _: to.call("Auth/SignIn", login, timeout, ()), Retry(deadline), False)).token
             except Refused as error:
@@ -257,3 +300,11 @@ class Transport:
                 if error.reason != "authIsOff":
                     raise
         return (("authorization", f"Bearer {token}"),) if token else ()
+
+
+def was_hasty(error: grpc.RpcError, connection: Connection, sent_at: float, retry: Retry) -> bool:
+    """Whether the call's own deadline ended the attempt too early to blame the member."""
+    if error.code().name not in SILENT:
+        connection.note_response()
+        return False
+    return retry.deadline < sent_at + retry.patience and connection.count_silence(sent_at) < HASTY_SILENCE_SECONDS

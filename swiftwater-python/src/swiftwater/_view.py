@@ -2,33 +2,39 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 import threading
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
-from time import monotonic
-from typing import Any
+from operator import attrgetter
+from typing import Any, Generic, TypeVar, overload
 
+from ._clock import monotonic
 from ._errors import Compacted, Error, Refused, Unavailable
 from ._handle import Handle, log
 from ._retry import Retry
 from ._runtime import Runtime
+from ._space import Space
 from ._transport import Transport
-from ._values import Data, Value, to_bytes
-from ._watch import Watch, watch_after
+from ._values import Data, K, V, Value, decode
+from ._watch import ChangeStream, watch_after
 from .v1 import kv_pb2 as kv
+
+D = TypeVar("D")
 
 
 class Mirror:
     """Lists a prefix, follows its changes, and lists it again whenever the watch ends."""
 
-    def __init__(self, transport: Transport, prefix: bytes) -> None:
-        # In order of creation.
+    def __init__(self, transport: Transport, prefix: bytes, is_queue: bool = False) -> None:
+        # By absolute key, and undecoded. Those of a queue are in order of creation.
         self.values: dict[bytes, Value] = {}
         self.revision = 0
         self.mutex = threading.RLock()
         self._transport = transport
         self._prefix = prefix
-        self._watch: Watch | None = None
+        self._is_queue = is_queue
+        self._watch: ChangeStream | None = None
         self._is_closed = False
         # The values have all changes through this revision of this cluster. Unlike `revision`, it also advances without changes.
         self._through = 0
@@ -45,14 +51,14 @@ class Mirror:
     @property
     def is_cut_off(self) -> bool:
         watch = self._watch
-        return self.is_over or not watch or watch._feed.is_broken
+        return self.is_over or not watch or watch._feed.is_broken or not self._transport.runtime.is_running()
 
-    async def advance(self) -> bool:
+    async def advance(self, timeout: float | None = None) -> bool:
         """Waits until the values may have changed, and returns False at the end. Only the first listing can raise `Unavailable`."""
         while not self.is_over:
             try:
                 watch = self._watch
-                if await (self._follow(watch) if watch and not watch._feed.is_stopped else self._list()):
+                if await (self._follow(watch) if watch and not watch._feed.is_stopped else self._list(timeout)):
                     return True
             except Error as error:
                 self._watch = None
@@ -63,8 +69,8 @@ class Mirror:
         self.close()
         return False
 
-    async def sync(self) -> None:
-        deadline = monotonic() + self._transport.timeout
+    async def sync(self, timeout: float | None) -> None:
+        deadline = monotonic() + self._transport.seconds(timeout)
         with self.mutex:
             self._check_open()
             # This listing, and any later one, has every earlier write.
@@ -111,11 +117,13 @@ class Mirror:
             return None
         return response
 
-    async def _list(self) -> bool:
+    async def _list(self, timeout: float | None) -> bool:
         with self.mutex:
             self._listings_begun += 1
-        listing = await self._transport.range(kv.RangeRequest(prefix=self._prefix))
-        values = {entry.key: entry.value for entry in sorted(listing, key=lambda entry: entry.created)}
+        pages = await self._transport.collect("KV/Range", kv.RangeRequest(prefix=self._prefix), self._transport.retry("read", timeout))
+        listing = pages[0]
+        entries = itertools.chain.from_iterable(page.entries for page in pages)
+        values = {entry.key: decode(entry.value) for entry in (sorted(entries, key=attrgetter("created")) if self._is_queue else entries)}
         watch = watch_after(self._transport, listing, kv.WatchRequest(prefix=self._prefix))
         watch._quorum_check = kv.RangeRequest(prefix=self._prefix, limit=1, keys_only=True)
         with self.mutex:
@@ -127,14 +135,14 @@ class Mirror:
             self._move_to(listing.revision)
         return True
 
-    async def _follow(self, watch: Watch) -> bool:
+    async def _follow(self, watch: ChangeStream) -> bool:
         changes = await watch._take_changes(stops_at_progress=True)
         with self.mutex:
             for change in changes:
-                if change.value is None:
-                    self.values.pop(change.key, None)
+                if change.HasField("value"):
+                    self.values[change.key] = decode(change.value)
                 else:
-                    self.values[change.key] = change.value
+                    self.values.pop(change.key, None)
                 self.revision = change.revision
             # A watch that was stopped may have kept changes back.
             if not watch._complete:
@@ -148,35 +156,55 @@ class Mirror:
         moved.set()
 
 
-class MirrorMapping(Mapping[bytes, Value]):
-    def __init__(self, mirror: Mirror, runtime: Runtime) -> None:
+class MirrorMapping(Mapping[K, V]):
+    def __init__(self, mirror: Mirror, space: Space[K, V, Any], runtime: Runtime) -> None:
         self._mirror = mirror
+        self._space = space
         self._runtime = runtime
 
-    def __getitem__(self, key: Data) -> Value:
+    def __getitem__(self, key: Data) -> V:
+        absolute = self._space.absolute(key)
         with self._checked.mutex:
-            return self._mirror.values[to_bytes(key)]
+            stored = self._mirror.values.get(absolute)
+        if stored is None:
+            raise KeyError(key)
+        return self._space.convert(absolute, stored)
+
+    @overload
+    def get(self, key: Data, /) -> V | None: ...
+
+    @overload
+    def get(self, key: Data, /, default: V | D) -> V | D: ...
 
     def get(self, key: Data, default: Any = None) -> Any:
-        return super().get(to_bytes(key), default)
+        try:
+            return self[key]
+        except KeyError:
+            return default
+
+    def __contains__(self, key: Any) -> bool:
+        with self._checked.mutex:
+            return self._space.absolute(key) in self._mirror.values
 
     def __len__(self) -> int:
         with self._checked.mutex:
             return len(self._mirror.values)
 
-    def __iter__(self) -> Iterator[bytes]:
-        return iter(self.copy())
+    def __iter__(self) -> Iterator[K]:
+        with self._checked.mutex:
+            return map(self._space.relative, list(self._mirror.values))
 
-    def items(self) -> ItemsView[bytes, Value]:
+    def items(self) -> ItemsView[K, V]:
         return self.copy().items()
 
-    def values(self) -> ValuesView[Value]:
+    def values(self) -> ValuesView[V]:
         return self.copy().values()
 
-    def copy(self) -> dict[bytes, Value]:
+    def copy(self) -> dict[K, V]:
         """All keys and values as of one revision."""
         with self._checked.mutex:
-            return self._mirror.values.copy()
+            stored = self._mirror.values.copy()
+        return self._space.mapping(stored)
 
     @property
     def revision(self) -> int:
@@ -196,16 +224,18 @@ class MirrorMapping(Mapping[bytes, Value]):
         return self._mirror
 
 
-class View(Handle, MirrorMapping):
+class View(Handle, MirrorMapping[K, V]):
     """A read-only mapping of the keys under a prefix, which follows the store by whole revisions. Reading it makes no call.
 
-    Keys are bytes, but a lookup also accepts text. During an outage the view keeps its content, and `is_cut_off` is true.
+    A lookup accepts bytes and text. During an outage the view keeps its content, and `is_cut_off` is true. A value that is not in the
+    scope's format raises `InvalidValue` when it is read.
     It also follows while `on_change` runs, and the changes during one call lead to one more call.
     """
 
-    def __init__(self, transport: Transport, prefix: Data, on_change: Callable[[Any], object] | None) -> None:
-        Handle.__init__(self, transport)
-        MirrorMapping.__init__(self, Mirror(transport, to_bytes(prefix)), transport.runtime)
+    def __init__(self, transport: Transport, space: Space[K, V, Any], prefix: Data, on_change: Callable[[Any], object] | None,
+                 timeout: float | None) -> None:
+        Handle.__init__(self, transport, timeout)
+        MirrorMapping.__init__(self, Mirror(transport, space.absolute(prefix)), space, transport.runtime)
         self._on_change = on_change
         self._changed = transport.runtime.signal()
 
@@ -219,20 +249,24 @@ class View(Handle, MirrorMapping):
     async def close(self) -> None:
         self._mirror.close()
 
-    async def sync(self) -> None:
+    async def sync(self, *, timeout: float | None = None) -> None:
         """Returns once the view shows every write that was acknowledged before this call. Raises `Unavailable` after the timeout."""
-        await self._checked.sync()
+        await self._checked.sync(timeout)
 
     async def _start(self) -> None:
-        await self._mirror.advance()
+        await self._mirror.advance(self._timeout)
         if self._on_change:
             self._transport.runtime.spawn("callback", self._report(self._on_change))
         self._transport.runtime.spawn("view", self._follow())
 
     async def _follow(self) -> None:
-        while await self._advance():
+        try:
+            while await self._advance():
+                self._changed.set()
+        finally:
+            # A program that shuts down may cancel all tasks.
+            self._mirror.close()
             self._changed.set()
-        self._changed.set()
 
     async def _report(self, on_change: Callable[[Any], object]) -> None:
         while True:
@@ -255,27 +289,28 @@ class View(Handle, MirrorMapping):
                 await self._transport.pause(1, math.inf)
 
 
-class Observer(Handle):
+class Observer(Handle, Generic[V]):
     """An iterator of an election's leaders: first the current one's value, then each new one. None means that nobody leads."""
 
-    def __init__(self, transport: Transport, name: Data) -> None:
-        super().__init__(transport)
-        self._mirror = Mirror(transport, to_bytes(name) + b"/")
-        self._reported: tuple[bytes | None, Value | None] | None = None
+    def __init__(self, transport: Transport, space: Space[Any, V, Any], name: Data, timeout: float | None) -> None:
+        super().__init__(transport, timeout)
+        self._space = space
+        self._mirror = Mirror(transport, space.lock_name(name) + b"/", is_queue=True)
+        self._reported: tuple[bytes, Value | None] | None = None
 
     async def __aexit__(self, *_: object) -> None:
         self._mirror.close()
 
-    def __aiter__(self) -> Observer:
+    def __aiter__(self) -> Observer[V]:
         return self
 
-    async def __anext__(self) -> Value | None:
+    async def __anext__(self) -> V | None:
         await self._started()
         while not self._mirror.is_over:
-            leader = next(iter(self._mirror.values.items()), (None, None))
-            if leader != self._reported:
-                self._reported = leader
-                return leader[1]
+            key, stored = next(iter(self._mirror.values.items()), (b"", None))
+            if (key, stored) != self._reported:
+                self._reported = key, stored
+                return None if stored is None else self._space.convert(key, stored)
             await self._mirror.advance()
         raise StopAsyncIteration
 
@@ -284,4 +319,4 @@ class Observer(Handle):
         self._mirror.close()
 
     async def _start(self) -> None:
-        await self._mirror.advance()
+        await self._mirror.advance(self._timeout)

@@ -12,12 +12,13 @@ from ._admin import Members, Users
 from ._lease import Lease
 from ._lock import Lock
 from ._registration import Registration
+from ._scope import Scope
 from ._tasks import Tasks
 from ._transaction import Transaction
 from ._view import Observer, View
 from ._watch import Watch
 
-__all__ = ["Client", "Lease", "Lock", "Members", "Observer", "Registration", "Transaction", "Users", "View", "Watch"]
+__all__ = ["Client", "Lease", "Lock", "Members", "Observer", "Registration", "Scope", "Transaction", "Users", "View", "Watch"]
 
 
 class Client(_client.Client):

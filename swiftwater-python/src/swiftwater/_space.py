@@ -1,0 +1,133 @@
+"""Translates between a scope's relative keys and typed values, and the cluster's."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any, Generic, TypeVar, cast
+
+from ._errors import InvalidValue
+from ._formats import STORED, Format
+from ._values import Change, Data, Entry, InvalidChange, K, Listing, V, Value, W, decode, prefix_end, select, to_key
+from .v1 import kv_pb2 as kv
+
+M = TypeVar("M")
+
+
+class Space(Generic[K, V, W]):
+    """A prefix and a format. The client's own prefix is empty."""
+
+    def __init__(self, prefix: bytes, values: Format[K, V, W]) -> None:
+        self.prefix = prefix
+        self.values = values
+
+    def absolute(self, key: Data) -> bytes:
+        return self.prefix + to_key(key)
+
+    def absolute_all(self, keys: Iterable[Data]) -> list[bytes]:
+        if isinstance(keys, (str, bytes)):
+            raise TypeError("expected a list of keys, not a single key")
+        return list(map(self.absolute, keys))
+
+    def lock_name(self, name: Data) -> bytes:
+        if not to_key(name):
+            raise ValueError("a lock needs a name")
+        return self.absolute(name)
+
+    def relative(self, key: bytes) -> K:
+        rest = key[len(self.prefix):]
+        return cast(K, rest.decode("utf-8", "surrogateescape") if self.values._has_text_keys else rest)
+
+    def confine(self, message: M) -> M:
+        """Makes all keys and bounds of a request, operation or comparison absolute, in place. An open bound ends at the prefix."""
+        if self.prefix:
+            self._confine(message)
+        return message
+
+    def range_request(self, prefix: Data | None, start: Data | None, end: Data | None, start_after: Data | None = None,
+                      **fields: Any) -> kv.RangeRequest:
+        request = self.confine(kv.RangeRequest(**select(prefix, start, end), **fields))
+        if start_after is not None:
+            request.start_after = self.absolute(start_after)
+        return request
+
+    def encode(self, value: W) -> kv.Value:
+        return self.values._encode(value)
+
+    def convert(self, key: bytes, stored: Value) -> V:
+        try:
+            return self.values._decode(stored)
+        except (ValueError, RecursionError) as error:
+            raise InvalidValue(f"the value of {key!r} is not valid {self.values}: {error}", self.relative(key), stored) from None
+
+    def value(self, key: bytes, found: kv.Value) -> V | None:
+        """None for a missing key."""
+        return self.convert(key, decode(found)) if found.WhichOneof("kind") else None
+
+    def entry(self, key: bytes, found: kv.KeyValue | kv.GetResponse) -> Entry[K, V]:
+        return Entry(self.relative(key), self.convert(key, decode(found.value)), found.revision, found.created, found.version, found.lease)
+
+    def entries(self, found: Iterable[kv.KeyValue], keys_only: bool = False) -> list[Entry[K, V]]:
+        if keys_only:
+            return [Entry(self.relative(each.key), self.values._absent, each.revision, each.created, each.version, each.lease)
+                    for each in found]
+        if self is ROOT:
+            unchanged: list[Any] = [
+                Entry(each.key, decode(each.value), each.revision, each.created, each.version, each.lease) for each in found]
+            return unchanged
+        return [self.entry(each.key, each) for each in found]
+
+    def listing(self, pages: list[kv.RangeResponse], keys_only: bool = False) -> Listing[K, V]:
+        listing: Listing[K, V] = Listing()
+        for page in pages:
+            listing += self.entries(page.entries, keys_only)
+        listing.revision = pages[0].revision
+        listing.cluster_id = pages[0].cluster_id
+        return listing
+
+    def mapping(self, stored: dict[bytes, Value]) -> dict[K, V]:
+        if self is ROOT:
+            return cast("dict[K, V]", stored)
+        return {self.relative(key): self.convert(key, value) for key, value in stored.items()}
+
+    def change(self, found: kv.Change) -> Change[K, V]:
+        key = found.key
+        is_set = found.HasField("value")
+        value = self._value_or_error(key, found.value) if is_set else None
+        previous = self._value_or_error(key, found.previous) if found.HasField("previous") else None
+        kind = InvalidChange if isinstance(value, InvalidValue) or isinstance(previous, InvalidValue) else Change
+        change: Change[K, V] = kind(self.relative(key), value, found.revision, previous)
+        if is_set and value is None:
+            change.__dict__["_is_null"] = True
+        return change
+
+    def _value_or_error(self, key: bytes, found: kv.Value) -> Any:
+        try:
+            return self.convert(key, decode(found))
+        except InvalidValue as error:
+            return error
+
+    def _confine(self, message: Any) -> None:
+        if isinstance(message, kv.Operation):
+            if (kind := message.WhichOneof("request")) not in (None, "ping"):
+                self._confine(getattr(message, kind))
+        elif isinstance(message, kv.TransactRequest):
+            for part in *message.compare, *message.operations, *message.otherwise:
+                self._confine(part)
+        else:
+            self._confine_keys(message)
+
+    def _confine_keys(self, request: Any) -> None:
+        if getattr(request, "start_after", None):
+            request.start_after = self.prefix + request.start_after
+        if "keys" in request.DESCRIPTOR.oneofs_by_name:
+            selection = request.WhichOneof("keys")
+        else:
+            selection = "prefix" if isinstance(request, kv.KeysRequest) else "key"
+        if selection == "span":
+            request.span.start = self.prefix + request.span.start
+            request.span.end = self.prefix + request.span.end if request.span.end else prefix_end(self.prefix)
+        elif selection:
+            setattr(request, selection, self.prefix + getattr(request, selection))
+
+
+ROOT = Space(b"", STORED)
