@@ -4,13 +4,14 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 from fastapi import FastAPI, Request
+from swiftwater import TEXT
 from swiftwater.aio import Client, View
 
 
 @asynccontextmanager
-async def lifespan(_: FastAPI) -> AsyncIterator[dict[str, View]]:
+async def lifespan(_: FastAPI) -> AsyncIterator[dict[str, View[str, str]]]:
     # A view belongs to one event loop, and each test client has its own.
-    async with Client() as db, db.view("flags/") as flags:
+    async with Client() as db, db.scope("flags/", values=TEXT).view() as flags:
         yield {"flags": flags}
 
 
@@ -19,5 +20,5 @@ app = FastAPI(lifespan=lifespan)
 
 @app.get("/{name}")
 async def flag(name: str, request: Request) -> dict[str, object]:
-    flags: View = request.state.flags
-    return {"value": flags.get(f"flags/{name}"), "may_be_outdated": flags.is_cut_off}
+    flags: View[str, str] = request.state.flags
+    return {"value": flags.get(name), "may_be_outdated": flags.is_cut_off}

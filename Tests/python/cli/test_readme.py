@@ -25,7 +25,7 @@ PYTHON_OUTPUT = {
     "use/transactions": ["95\n", "", "b'4'\n"],
     "use/watches": ["b'jobs/2' b'mop'\nb'jobs/2' None\n"],
     "use/leases": ["b'10.0.0.8'\nNone\n"],
-    "use/python": ["b'done'\n", "b'again'\n"],
+    "use/python": ["4\n[{'price': 4, 'stock': 9}, None]\n", "2\n"],
 }
 # The addresses that the reader has; the tests' members listen elsewhere.
 ADDRESSES = ["127.0.0.1:7401", "127.0.0.1:7402", "127.0.0.1:7403"]
