@@ -131,6 +131,27 @@ const cases = {
     assert.ok(failures > 0);
   },
 
+  // Node 20 corrupts its heap if a stream is destroyed in the callback that delivers its data. Only valgrind shows that reliably.
+  async streamsOutliveTheirCallbacks() {
+    const { connect } = http2;
+    let stream;
+    http2.connect = (...words) => {
+      const session = connect(...words);
+      const request = session.request.bind(session);
+      session.request = (headers) => {
+        stream = request(headers);
+        return stream;
+      };
+      return session;
+    };
+    const client = new Client();
+    for (const end of [(watch) => watch.close(), () => client.close()]) {
+      await end(await client.watch("outlive"));
+      assert.equal(stream.destroyed, false);
+      await new Promise((resolve) => stream.on("close", resolve));
+    }
+  },
+
   async unconfirmedRelease() {
     let isDown = false;
     const address = await proxy(() => (isDown ? [503, {}] : undefined));

@@ -1,7 +1,7 @@
 import http2 from "node:http2";
 import net from "node:net";
 import tls from "node:tls";
-import { after, now } from "./clock.js";
+import { after, endOfTurn, now } from "./clock.js";
 import { Failure, type Retry } from "./retry.js";
 import type { Endpoint } from "./settings.js";
 import { fromJSON } from "./values.js";
@@ -24,6 +24,14 @@ const TLS_ERROR = /CERT|^ERR_(SSL|TLS)_|^UNABLE_TO_|^INVALID_(CA|PURPOSE)/;
 
 function hostAndPort(host: string, port: number): string {
   return `${net.isIPv6(host) ? `[${host}]` : host}:${port}`;
+}
+
+/**
+ * Code that awaits a response runs inside a callback of nghttp2. If it destroyed a stream there, Node would free memory that nghttp2 goes on
+ * to use, and the process could crash later.
+ */
+function destroySoon(target: { destroy(error?: Error): unknown }, error?: Error): void {
+  void endOfTurn().then(() => target.destroy(error));
 }
 
 /** What ends an attempt early, and the trace that it belongs to. */
@@ -103,8 +111,9 @@ export class Connection {
 
   destroy(why: string): void {
     this.#cancelReview?.();
-    this.#session.destroy(new Error(why));
-    this.#socket.destroy();
+    this.#isRetired = true;
+    destroySoon(this.#session, new Error(why));
+    destroySoon(this.#socket);
   }
 
   /** Posts a body, and gives the parsed response. A watch, which has no body, and `LOCK` give an event stream's text as it arrives. */
@@ -128,7 +137,7 @@ export class Connection {
       };
       this.#add(exchange);
       if (body) stream.end(body);
-      const forget = onAbort(retry.signal, () => stream.destroy(new Error("the call was aborted")));
+      const forget = onAbort(retry.signal, () => destroySoon(stream, new Error("the call was aborted")));
       let isAnswered = false;
       let cause: Error | undefined;
       stream.on("error", (error) => {
@@ -170,12 +179,14 @@ export class Connection {
   async *#events(exchange: Exchange, signal?: AbortSignal): AsyncGenerator<string> {
     exchange.patience = WATCH_PATIENCE;
     try {
-      for await (const chunk of exchange.stream) {
+      for await (const chunk of exchange.stream.iterator({ destroyOnReturn: false })) {
         exchange.silence = 0;
         yield chunk;
       }
     } catch {
       // An error means the same as an end.
+    } finally {
+      destroySoon(exchange.stream);
     }
     if (!signal?.aborted) this.retire();
   }
