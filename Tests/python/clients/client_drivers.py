@@ -89,6 +89,7 @@ import queue
 import subprocess
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -145,11 +146,15 @@ class Command:
 
     def next(self, seconds=PATIENCE):
         """The next event, or the last line. An error is raised."""
-        try:
-            line = self.lines.get(timeout=seconds)
-        except queue.Empty:
-            self.driver.process.assert_running()
-            raise AssertionError(f"no output within {seconds} s") from None
+        deadline = time.monotonic() + seconds
+        while True:
+            has_ended = not self.driver.reader.is_alive()
+            with contextlib.suppress(queue.Empty):
+                line = self.lines.get(timeout=min(seconds, 1))
+                break
+            if has_ended:
+                self.driver.process.assert_running()
+            assert time.monotonic() < deadline, f"no output within {seconds} s"
         if "error" in line:
             raise Failed(line)
         return line
@@ -197,7 +202,9 @@ class Driver:
         self.process = Process(rig, f"{name}-{next(self.serial)}", *prefix, *(program or COMMANDS[name]), argument, env=environment)
         self.process.start(stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.commands, self.numbers = {}, itertools.count(1)
-        threading.Thread(target=self.read, daemon=True).start()
+        self.input = threading.Lock()
+        self.reader = threading.Thread(target=self.read, daemon=True)
+        self.reader.start()
 
     def read(self):
         for line in map(json.loads, self.process.child.stdout):
@@ -206,7 +213,8 @@ class Driver:
     def start(self, op, **fields):
         command = Command(self, next(self.numbers))
         self.commands[command.id] = command
-        print(json.dumps(dict(fields, id=command.id, op=op)), file=self.process.child.stdin, flush=True)
+        with self.input:
+            print(json.dumps(dict(fields, id=command.id, op=op)), file=self.process.child.stdin, flush=True)
         return command
 
     def call(self, op, **fields):

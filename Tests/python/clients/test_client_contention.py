@@ -3,7 +3,7 @@
 import os
 import random
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 
 import pytest
 from client_drivers import Driver, Failed, built
@@ -76,7 +76,14 @@ def test_two_hundred_contenders_never_share_a_lock_and_leave_no_lease(cluster, c
         driver.call("get", key="count")
     door = Door(cluster, drivers)
     with ThreadPoolExecutor(CONTENDERS) as pool:
-        list(pool.map(lambda number: door.contend(drivers[number % len(drivers)], random.Random(f"{seed} {number}")), range(CONTENDERS)))
+        contenders = [pool.submit(door.contend, drivers[number % len(drivers)], random.Random(f"{seed} {number}"))
+                      for number in range(CONTENDERS)]
+        for contender in as_completed(contenders):
+            if error := contender.exception():
+                # The others would wait for a lock that is never released.
+                for driver in drivers:
+                    driver.process.kill()
+                raise error
     assert door.tokens == sorted(set(door.tokens)) and len(door.tokens) == CONTENDERS
     assert len(door.abandoned) >= CONTENDERS // 4
     for burst in door.bursts:

@@ -94,7 +94,7 @@ def test_a_time_to_live_is_read_and_renewed_but_never_that_of_a_shared_lease(me,
     assert [call("renew", "permanent"), call("ttl", "permanent")] == [True, "permanent"]
     eventually(lambda: 500 < call("ttl", "own") < 599.5, "time passes")
     eventually(lambda: call("renew", "own") and 599.5 < call("ttl", "own") <= 600, "the time to live starts again", 10)
-    assert db.entry(f"{me.name}/own").modified == revision
+    assert db.entry(f"{me.name}/own").revision == revision
     with db.lease(600) as lease:
         db.set(f"{me.name}/shared", "", lease=lease.id)
         assert 0 < call("ttl", "shared") <= 600
