@@ -77,6 +77,7 @@ let package = Package(
         .executable(name: "swiftwaterd", targets: ["swiftwaterd"]),
         .executable(name: "swiftwater", targets: ["swiftwater"]),
         .library(name: "SwiftwaterNIO", targets: ["SwiftwaterClient"]),
+        .library(name: "SwiftwaterTesting", targets: ["SwiftwaterTesting"]),
     ],
     traits: [
         .trait(name: "NIO", description: "Enables SwiftwaterNIO, the client library built on grpc-swift."),
@@ -94,6 +95,7 @@ let package = Package(
         .package(url: "https://github.com/grpc/grpc-swift-nio-transport", from: "2.9.2"),
         .package(url: "https://github.com/grpc/grpc-swift-protobuf", from: "2.4.1"),
         .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),
+        .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"),
         .package(url: "https://github.com/apple/swift-async-algorithms", from: "1.1.4"),
         .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
@@ -226,6 +228,9 @@ let package = Package(
                 ifNIO("GRPCNIOTransportHTTP2Posix", "grpc-swift-nio-transport"),
                 ifNIO("GRPCProtobuf", "grpc-swift-protobuf"),
                 ifNIO("SwiftProtobuf", "swift-protobuf"),
+                ifNIO("NIOPosix", "swift-nio"),
+                ifNIO("NIOTLS", "swift-nio"),
+                ifNIO("NIOSSL", "swift-nio-ssl"),
                 ifNIO("AsyncAlgorithms", "swift-async-algorithms"),
                 ifNIO("Metrics", "swift-metrics"),
                 ifNIO("Tracing", "swift-distributed-tracing"),
@@ -236,6 +241,9 @@ let package = Package(
             path: "swiftwater-client/Sources/SwiftwaterClient",
             swiftSettings: [.enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("NonisolatedNonsendingByDefault")]
                 + ["Logging", "Metrics", "Tracing", "ServiceLifecycle", "Configuration"].map { .define($0) }),
+        .target(
+            name: "SwiftwaterTesting", dependencies: ["SwiftwaterClient"], path: "swiftwater-client/Sources/SwiftwaterTesting",
+            swiftSettings: [.enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("NonisolatedNonsendingByDefault")]),
 
         // Shared by tests. As test targets, they are left out of a plain `swift build`.
         tests("FakeMember", ["TestSupport", "Client", "Base", "Consensus", "Keyspace", "EventLoop", "GRPC", "Wire"]),

@@ -18,7 +18,9 @@ let package = Package(
             name: "LibraryTests",
             dependencies: [
                 .product(name: "SwiftwaterClient", package: "swiftwater-client"),
+                .product(name: "SwiftwaterTesting", package: "swiftwater-client"),
                 .product(name: "greeter", package: "greeter"),
+                .product(name: "Reception", package: "greeter"),
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "InMemoryLogging", package: "swift-log"),
                 .product(name: "MetricsTestKit", package: "swift-metrics"),
@@ -29,6 +31,7 @@ let package = Package(
             dependencies: [
                 .product(name: "SwiftwaterClient", package: "swiftwater-client"),
                 .product(name: "Logging", package: "swift-log"),
+                .product(name: "Tracing", package: "swift-distributed-tracing"),
             ], path: "Driver"),
         .executableTarget(
             name: "InterfaceLoad", dependencies: [.product(name: "SwiftwaterClient", package: "swiftwater-client")], path: "InterfaceLoad"),

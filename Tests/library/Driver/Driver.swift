@@ -2,188 +2,113 @@ import Foundation
 import Logging
 import SwiftwaterClient
 import Synchronization
-
-private struct Settings: Decodable {
-    let endpoints: [String]
-    let timeout: Double
-    let ca, cert, key, user, password, token: String?
-
-    var options: Swiftwater.Options {
-        var options = Swiftwater.Options(timeout: .seconds(timeout))
-        if let ca { options.tls = .init(caFile: ca) }
-        if let ca, let cert, let key { options.tls = .init(caFile: ca, certificateFile: cert, keyFile: key) }
-        if let user, let password { options.user = .named(user, password: password) }
-        if let token { options.user = .token(token) }
-        return options
-    }
-}
-
-private struct Command: Decodable {
-    let id: Int
-    let op: String
-    let key, value, prefix, name, source: String?
-    let from: Revision?
-    let ttl: Double?
-    let amount, most, least: Int?
-    let by: Int64?
-    let `break`, inTransaction: Bool?
-    let target: Target?
-
-    /// Another command, or the key that a transfer credits.
-    struct Target: Decodable {
-        let id: Int
-        let key: String
-
-        init(from decoder: any Decoder) throws {
-            id = (try? Int(from: decoder)) ?? 0
-            key = (try? String(from: decoder)) ?? ""
-        }
-    }
-
-    func say(_ fields: [String: Any?]) {
-        var line = fields.mapValues { $0 ?? NSNull() }
-        line["id"] = id
-        do {
-            let data = try JSONSerialization.data(withJSONObject: line) + [UInt8(ascii: "\n")]
-            output.withLock { $0.write(data) }
-        } catch {
-            fatalError("cannot encode \(line): \(error)")
-        }
-    }
-}
-
-private let output = Mutex(FileHandle.standardOutput)
+import Tracing
 
 /// Runs the Swift library for the scenarios that all clients share. Tests/python/clients/client_drivers.py has the protocol.
-@main private final class Driver: Sendable {
+@main final class Driver: Sendable {
+    let settings: Settings
     /// Every command reports settings that the library has refused.
     private let made: Result<Swiftwater, any Error>
-    private var client: Swiftwater { get throws { try made.get() } }
+    var client: Swiftwater { get throws { try made.get() } }
+    let views = Mutex<[Int: @Sendable (_ syncs: Bool) async throws -> JSON]>([:])
     private let running: Task<Void, any Error>
     private let tasks = Mutex<[Int: Task<Void, Never>]>([:])
     private let releases = Mutex<[Int: AsyncStream<Void>.Continuation]>([:])
 
     static func main() throws {
         LoggingSystem.bootstrap { StreamLogHandler.standardError(label: $0) }
-        let driver = try Driver(JSONDecoder().decode(Settings.self, from: Data(CommandLine.arguments[1].utf8)))
+        let settings = try JSONDecoder().decode(Settings.self, from: Data(CommandLine.arguments[1].utf8))
+        if settings.instrumented == true { InstrumentationSystem.bootstrap(TraceParent()) }
+        let driver = Driver(settings)
         let decoder = JSONDecoder()
         decoder.keyDecodingStrategy = .convertFromSnakeCase
         while let line = readLine() { driver.start(try decoder.decode(Command.self, from: Data(line.utf8))) }
     }
 
     private init(_ settings: Settings) {
-        made = Result { try Swiftwater(endpoints: settings.endpoints, options: settings.options) }
+        self.settings = settings
+        made = Result { try settings.makeClient() }
         running = Task { [made] in try await made.get().run() }
     }
 
-    private func start(_ command: Command) {
-        let task = Task {
-            do {
-                command.say(["result": try await perform(command)])
-            } catch {
-                command.say(["error": Self.kind(of: error), "message": "\(error)"])
-            }
-        }
-        tasks.withLock { $0[command.id] = task }
+    /// The stream ends at the command's `release`.
+    func release(of command: Command) -> AsyncStream<Void> {
+        let (released, release) = AsyncStream<Void>.makeStream()
+        releases.withLock { $0[command.id ?? 0] = release }
+        return released
     }
 
-    private func perform(_ command: Command) async throws -> Any? {
+    private func start(_ command: Command) {
+        tasks.withLock { $0[command.id ?? 0] = Task { command.say(await lastLine(of: command)) } }
+    }
+
+    private func lastLine(of command: Command) async -> [String: JSON] {
+        var context = ServiceContext.topLevel
+        context[TraceParent.self] = command.trace
+        let task = Task { [context] in try await ServiceContext.$current.withValue(context) { try await perform(command) } }
+        let canceller = command.cancelAfter.map { seconds in
+            Task {
+                try await Task.sleep(for: .seconds(seconds))
+                task.cancel()
+            }
+        }
+        defer { canceller?.cancel() }
+        do {
+            return ["result": try await withTaskCancellationHandler(operation: { try await task.value }, onCancel: { task.cancel() })]
+        } catch {
+            let reason = (error as? SwiftwaterError)?.reason?.rawValue ?? ""
+            return ["error": .string(Self.kind(of: error)), "message": .string("\(error)"), "reason": .string(reason)]
+        }
+    }
+
+    private func perform(_ command: Command) async throws -> JSON {
         let client = try client
-        let key = Key(command.key ?? "")
-        let value = command.value ?? ""
-        let range = KeyRange.prefix(Key(command.prefix ?? ""))
+        let target = command.target?.id ?? 0
         switch command.op {
-        case "get":
-            return try await client.get(key)?.value.string
-        case "set":
-            try await client.set(key, to: Value(value))
-        case "append":
-            try await client.append(bytes: value.utf8, to: key)
-        case "increment":
-            return try await increment(key, command)
-        case "delete_prefix":
-            try await client.transact(then: [.delete(range)])
-        case "delete_all":
-            try await client.transact(then: [.deleteAll])
-        case "watch":
-            for try await change in client.changes(of: range, from: command.from) {
-                command.say(["event": "change", "key": "\(change.key)", "value": change.entry?.value.string, "revision": change.revision])
+        case "burst":
+            let calls = Array(repeating: command.calls ?? [], count: command.times ?? 1).joined().map { call in
+                Task { await lastLine(of: call) }
             }
-        case "view":
-            for try await listing in client.follow(range) {
-                let entries = listing.entries.map { ("\($0.key)", $0.value.string ?? "") }
-                command.say(["event": "view", "entries": Dictionary(uniqueKeysWithValues: entries)])
-            }
-        case "observe":
-            for try await holder in client.holders(of: command.name ?? "") {
-                command.say(["event": "leader", "value": holder?.value.string])
-            }
-        case "transfer":
-            try await transfer(command)
-        case "claim":
-            return try await client.atomically { tx in
-                guard try await tx.range(range).count < command.most ?? 0 else { return false }
-                try tx.set(key, to: "")
-                return true
-            }
-        case "leave":
-            return try await client.atomically { tx in
-                guard try await tx.range(range).count > command.least ?? 0 else { return false }
-                try tx.delete(key)
-                return true
-            }
-        case "lock":
-            try await hold(command)
+            var lines: [JSON] = []
+            for call in calls { lines.append(.object(await call.value)) }
+            return .array(lines)
+        case "copy":
+            if let entry = try await client.get(command.source ?? "") { try await client.set(command.target?.text ?? "", to: entry.value) }
+        case "read_view", "sync_view":
+            return try await views.withLock { $0[target] }?(command.op == "sync_view") ?? .null
+        case "describe":
+            var text = "\(client) \(settings.options) \(String(reflecting: settings.options))"
+            dump((client, settings.options), to: &text)
+            return .string(text)
         case "release":
-            releases.withLock { $0[command.target?.id ?? 0] }?.finish()
+            releases.withLock { $0[target] }?.finish()
         case "cancel":
-            tasks.withLock { $0[command.target?.id ?? 0] }?.cancel()
+            tasks.withLock { $0[target] }?.cancel()
         case "close":
             running.cancel()
             try await running.value
         default:
-            fatalError("unknown op '\(command.op)'")
+            return try await performInScope(command)
         }
-        return nil
+        return .null
     }
 
-    private func increment(_ key: Key, _ command: Command) async throws -> Int64? {
-        let amount = command.by ?? 1
-        let ttl = command.ttl.map(Duration.seconds)
-        guard command.inTransaction == true else { return try await client.increment(key, by: amount, ttl: ttl) }
-        guard case .incremented(let sum) = try await client.transact(then: [.increment(key, by: amount, ttl: ttl)]).results.first else {
-            return nil
+    private func performInScope(_ command: Command) async throws -> JSON {
+        var store = try client.asScope
+        if let timeout = command.timeout { store = try store.with(timeout: .seconds(timeout)) }
+        let prefixes = command.scope ?? []
+        guard let values = command.values, let last = prefixes.last else {
+            return try await Calls(driver: self, store: prefixes.reduce(store) { try $0.scope($1) }, command: command).perform()
         }
-        return sum
-    }
-
-    private func transfer(_ command: Command) async throws {
-        let amount = command.amount ?? 0
-        try await client.atomically { tx in
-            for (key, change) in [(Key(command.source ?? ""), -amount), (Key(command.target?.key ?? ""), amount)] {
-                let balance = try await tx.get(key)?.string.flatMap { Int($0) } ?? 0
-                try tx.set(key, to: "\(balance + change)")
-            }
-        }
-    }
-
-    private func hold(_ command: Command) async throws {
-        let (released, release) = AsyncStream<Void>.makeStream()
-        releases.withLock { $0[command.id] = release }
-        try await client.withLock(command.name ?? "", value: Value(command.value ?? ""), ttl: .seconds(command.ttl ?? 10)) { lock in
-            command.say(["event": "held", "token": lock.token, "key": "\(lock.key)"])
-            if command.break == true {
-                try await self.client.delete(lock.key)
-                return
-            }
-            for await _ in released {}
-            // The library reports a loss by cancelling the block.
-            if Task.isCancelled { command.say(["event": "lost"]) }
-        }
+        store = try prefixes.dropLast().reduce(store) { try $0.scope($1) }
+        if values == "text" { return try await Calls(driver: self, store: store.scope(last, values: .text), command: command).perform() }
+        return try await Calls(driver: self, store: store.scope(last, values: .json(JSON.self)), command: command).perform()
     }
 
     private static func kind(of error: any Error) -> String {
         guard let error = error as? SwiftwaterError else { return error is CancellationError ? "Cancelled" : "Error" }
+        if error.reason == .lockTimeout { return "LockTimeout" }
+        if error.reason == .alreadyHeld || error.reason == .undecodable { return "Error" }
         switch error.code {
         case .unavailable: return "Unavailable"
         case .outcomeUnknown: return "OutcomeUnknown"
@@ -192,5 +117,20 @@ private let output = Mutex(FileHandle.standardOutput)
         case .stopped, .incompatible: return "Error"
         case .invalidArgument, .failedPrecondition, .notFound, .resourceExhausted, .unauthenticated, .permissionDenied: return "Refused"
         }
+    }
+}
+
+/// Propagates a command's `trace`, as a tracer's instrument does.
+private struct TraceParent: Instrument, ServiceContextKey {
+    typealias Value = String
+
+    func extract<Carrier, Extract: Extractor>(_ carrier: Carrier, into context: inout ServiceContext, using extractor: Extract)
+    where Extract.Carrier == Carrier {
+        context[Self.self] = extractor.extract(key: "traceparent", from: carrier)
+    }
+
+    func inject<Carrier, Inject: Injector>(_ context: ServiceContext, into carrier: inout Carrier, using injector: Inject)
+    where Inject.Carrier == Carrier {
+        if let value = context[Self.self] { injector.inject(value, forKey: "traceparent", into: &carrier) }
     }
 }

@@ -41,7 +41,7 @@ struct InterfaceLoad {
     }
 
     private func watch(_ key: Key, _ values: [Value]) async throws -> Double {
-        var changes = client.changes(of: .key(key), from: try await client.set(key, to: "")).makeAsyncIterator()
+        let changes = client.changes(of: .key(key), from: try await client.set(key, to: "")).makeAsyncIterator()
         _ = try await changes.next()
         let began = ContinuousClock.now
         let count = try await repeatCall(from: began) { number in

@@ -26,6 +26,8 @@ extension Library {
             #expect(
                 try metrics.expectTimer("swiftwater_client_call_duration_seconds", [("method", "Get"), ("code", "ok")]).values.count == 1)
             #expect(tracer.finishedSpans.map(\.operationName) == ["swiftwater.v1.KV/Get"])
+            #expect(tracer.finishedSpans.first?.attributes.get("server.address") == .string("127.0.0.1"))
+            #expect(tracer.finishedSpans.first?.attributes.get("server.port") == .int64(Int64(cluster.ports[0])))
             #expect(tracer.performedContextInjections.last?.values[InMemoryTracer.spanIDKey] == tracer.finishedSpans.first?.spanID)
         }
     }

@@ -30,18 +30,57 @@ public struct SwiftwaterError: Error, Hashable, CustomStringConvertible {
         case incompatible
     }
 
+    /// Tells errors with the same code apart. Members send more reasons than are named here, and releases add to them.
+    public struct Reason: RawRepresentable, Hashable, Sendable {
+        public let rawValue: String
+
+        public init(rawValue: String) { self.rawValue = rawValue }
+
+        /// The value is not a counter.
+        public static let notCounter = Reason(rawValue: "notCounter")
+        /// The sum would leave the counter's bounds.
+        public static let counterOutOfBounds = Reason(rawValue: "counterOutOfBounds")
+        /// The key's lease is not its own, so renewing the key could extend other keys.
+        public static let sharedLease = Reason(rawValue: "sharedLease")
+        /// The call needs `swiftwater upgrade finalize`.
+        public static let notFinalized = Reason(rawValue: "notFinalized")
+        /// The user has exceeded its rate.
+        public static let rateLimited = Reason(rawValue: "rateLimited")
+        /// The store is at its quota.
+        public static let noSpace = Reason(rawValue: "noSpace")
+        /// A prefix is at its quota.
+        public static let overPrefixQuota = Reason(rawValue: "overPrefixQuota")
+        /// The lock was not free during the whole wait. The code is ``Code/unavailable``.
+        public static let lockTimeout = Reason(rawValue: "lockTimeout")
+        /// The task holds this lock already. The code is ``Code/failedPrecondition``.
+        public static let alreadyHeld = Reason(rawValue: "alreadyHeld")
+        /// The value does not have the scope's type. The code is ``Code/failedPrecondition``.
+        public static let undecodable = Reason(rawValue: "undecodable")
+    }
+
     public let code: Code
+    /// Nil when the code says all that is known.
+    public let reason: Reason?
     /// An explanation for people.
     public let message: String
     /// Waiting cannot help, whatever the code.
     var isPermanent = false
+    /// The member's status, of which `code` is a summary.
+    var status: RPCError.Code?
 
     static let stopped = SwiftwaterError(.stopped, "the client has stopped")
 
-    public init(_ code: Code, _ message: String) {
+    public init(_ code: Code, _ message: String, reason: Reason? = nil) {
+        self.reason = reason
         self.code = code
         self.message = message
     }
+
+    public static func == (left: Self, right: Self) -> Bool {
+        left.code == right.code && left.reason == right.reason && left.message == right.message
+    }
+
+    public func hash(into hasher: inout Hasher) { hasher.combine(description) }
 
     public var description: String { "\(code): \(message)" }
 }

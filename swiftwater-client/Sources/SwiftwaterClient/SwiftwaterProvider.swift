@@ -40,11 +40,11 @@ public final class SwiftwaterProvider<Document: FileConfigSnapshot>: Sendable {
     private let parsingOptions: Document.ParsingOptions
     private let state: Mutex<State>
 
-    public init(client: Swiftwater, key: Key, parsingOptions: Document.ParsingOptions = .default) {
+    public init(client: Swiftwater, key: some KeyConvertible, parsingOptions: Document.ParsingOptions = .default) {
         self.client = client
-        self.key = key
+        self.key = key.asKey
         self.parsingOptions = parsingOptions
-        providerName = "SwiftwaterProvider[\(key)]"
+        providerName = "SwiftwaterProvider[\(key.asKey)]"
         state = Mutex(State(snapshot: Snapshot(providerName: providerName)))
     }
 
@@ -58,7 +58,8 @@ public final class SwiftwaterProvider<Document: FileConfigSnapshot>: Sendable {
                 do {
                     try adopt(listing)
                 } catch {
-                    client.telemetry.warn("malformed configuration; keeping the last good one", ["key": "\(key)", "reason": "\(error)"])
+                    let fields = ["key": "\(key)", "reason": "\(error)"]
+                    client.transport.telemetry.warn("malformed configuration; keeping the last good one", fields)
                 }
             }
         }

@@ -1,32 +1,55 @@
 #if NIO
 import SwiftwaterProtobuf
 
-extension Swiftwater {
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
+extension KeyValueStore {
     /// Applies `operations` if all conditions hold, and `otherwise` if not: atomically, in one revision.
     @discardableResult
     public func transact(
-        if conditions: [Condition] = [], then operations: [Transaction.Operation], else otherwise: [Transaction.Operation] = []
-    ) async throws -> Transaction {
-        let whole = Transaction.Operation.transact(if: conditions, then: operations, else: otherwise)
-        guard !whole.hasEmptyDeletion else {
-            let remedy = "use delete(from:) or delete(before:) for an open range, or deleteAll for every key"
-            throw SwiftwaterError(.invalidArgument, "a deletion has an empty prefix or bound; \(remedy)")
-        }
-        let request = whole.proto.transact
-        return try await Transaction(whole.writes ? write(RPC.transact, request) : call(RPC.transact, request))
+        if conditions: [TypedCondition<Content>] = [], then operations: [TypedTransaction<Content>.Operation],
+        else otherwise: [TypedTransaction<Content>.Operation] = []
+    ) async throws -> TypedTransaction<Content> {
+        let whole = TypedTransaction.Operation.transact(if: conditions, then: operations, else: otherwise)
+        return try await TypedTransaction(transport.transact(whole.proto(in: namespace).transact, retry()), in: namespace)
     }
 }
 
+extension Transport {
+    func transact(_ request: ProtoTransactRequest, _ retry: Retry) async throws -> ProtoTransactResponse {
+        try await request.writes ? write(RPC.transact, request, retry) : call(RPC.transact, request, retry)
+    }
+}
+
+extension ProtoTransactRequest {
+    fileprivate var writes: Bool {
+        [operations, otherwise].joined().contains { operation in
+            switch operation.request {
+            case .get, .range: false
+            case .transact(let inner): inner.writes
+            default: true
+            }
+        }
+    }
+}
+
+/// A transaction whose values are bytes or lists, as the client returns it.
+public typealias Transaction = TypedTransaction<Value>
+
 /// A finished transaction.
-public struct Transaction: Sendable, Hashable {
+public struct TypedTransaction<Content: Sendable>: Sendable, Hashable {
     /// The result of one operation.
     public enum Result: Sendable, Hashable {
-        case got([Entry])
+        case got([TypedEntry<Content>])
         case set
         case appended(length: Int)
         case incremented(to: Int64)
         case deleted(count: Int)
-        case transacted(Transaction)
+        case transacted(TypedTransaction)
     }
 
     /// Whether all conditions held.
@@ -36,102 +59,118 @@ public struct Transaction: Sendable, Hashable {
     /// One result for each operation of the branch that ran.
     public let results: [Result]
 
-    fileprivate init(_ proto: ProtoTransactResponse) throws {
+    fileprivate init(_ proto: ProtoTransactResponse, in namespace: Namespace<Content>) throws {
         succeeded = proto.succeeded
         revision = proto.revision
         results = try proto.results.map {
             switch $0.response {
-            case .range(let range): .got(range.entries.map(Entry.init))
+            case .range(let range): .got(range.entries.map(namespace.entry))
             case .set: .set
             case .append(let append): .appended(length: Int(clamping: append.length))
             case .increment(let increment): .incremented(to: increment.value)
             case .deleteRange(let range): .deleted(count: Int(clamping: range.deleted))
-            case .transact(let inner): .transacted(try Transaction(inner))
+            case .transact(let inner): .transacted(try TypedTransaction(inner, in: namespace))
             default: throw SwiftwaterError(.outcomeUnknown, "the member sent the result of an operation that was not requested")
             }
         }
     }
 
     /// One step of a transaction. It sees the effects of the steps before it.
-    public struct Operation: Sendable, Hashable {
-        let writes: Bool
-        /// It deletes by an empty prefix or bound, which may come from a setting that is missing.
-        let hasEmptyDeletion: Bool
-        let proto: ProtoOperation
-
-        private init(writes: Bool, hasEmptyDeletion: Bool = false, _ fill: (inout ProtoOperation) -> Void) {
-            self.writes = writes
-            self.hasEmptyDeletion = hasEmptyDeletion
-            proto = .with(fill)
+    public struct Operation: Sendable {
+        fileprivate enum Kind {
+            case get(KeyRange, limit: Int?)
+            /// `given` has the prefix or bounds that the caller has named. An empty one may come from a setting that is missing.
+            case delete(KeyRange, given: [Key])
+            case set(Key, Content, Expiry, keepTTL: Bool)
+            case appendItem(Key, String)
+            case appendBytes(Key, Data)
+            case increment(Key, Increment)
+            case transact([TypedCondition<Content>], [Operation], [Operation])
         }
 
-        public static func get(_ keys: KeyRange) -> Self { Self(writes: false) { $0.range = .init(keys) } }
+        private let kind: Kind
+
+        /// Reads a range, or its first `limit` keys.
+        public static func get(_ keys: KeyRange, limit: Int? = nil) -> Self { Self(kind: .get(keys, limit: limit)) }
 
         /// The transaction throws ``SwiftwaterError/Code/invalidArgument`` if the prefix or a bound is empty.
         public static func delete(_ keys: KeyRange) -> Self {
             switch keys {
-            case .key(let key), .prefix(let key): deletion(of: keys, given: [key])
-            case .span(let start, let end): deletion(of: keys, given: [start, end])
+            case .key(let key), .prefix(let key): Self(kind: .delete(keys, given: [key]))
+            case .span(let start, let end): Self(kind: .delete(keys, given: [start, end]))
             }
         }
 
         /// Deletes this key and all later ones.
-        public static func delete(from start: Key) -> Self { deletion(of: .span(start, before: ""), given: [start]) }
+        public static func delete(from start: some KeyConvertible) -> Self {
+            Self(kind: .delete(.span(start.asKey, before: Key("")), given: [start.asKey]))
+        }
 
         /// Deletes all keys before this one.
-        public static func delete(before end: Key) -> Self { deletion(of: .span("", before: end), given: [end]) }
-
-        /// Deletes every key of the store.
-        public static var deleteAll: Self { deletion(of: .prefix(""), given: []) }
-
-        private static func deletion(of keys: KeyRange, given: [Key]) -> Self {
-            Self(writes: true, hasEmptyDeletion: given.contains("")) { $0.deleteRange = .init(keys) }
+        public static func delete(before end: some KeyConvertible) -> Self {
+            Self(kind: .delete(.span(Key(""), before: end.asKey), given: [end.asKey]))
         }
 
-        public static func set(_ key: Key, to value: Value, expires: Expiry = .never) -> Self {
-            Self(writes: true) {
-                $0.set.key = key.data
-                $0.set.value = value.proto
-                switch expires {
-                case .never: break
-                case .with(let lease): $0.set.lease = lease.id
-                case .after(let ttl): $0.set.ttlMs = ttl.asTimeToLive
-                }
-            }
+        /// Deletes every key of the store or scope.
+        public static var deleteAll: Self { Self(kind: .delete(.prefix(Key("")), given: [])) }
+
+        /// Gives a key a value, as ``KeyValueStore/set(_:to:expires:keepTTL:)`` does.
+        public static func set(_ key: some KeyConvertible, to value: Content, expires: Expiry = .never, keepTTL: Bool = false) -> Self {
+            Self(kind: .set(key.asKey, value, expires, keepTTL: keepTTL))
         }
 
-        public static func append(item: String, to key: Key) -> Self {
-            Self(writes: true) {
-                $0.append.key = key.data
-                $0.append.item = item
-            }
+        public static func append(item: String, to key: some KeyConvertible) -> Self { Self(kind: .appendItem(key.asKey, item)) }
+
+        public static func append(bytes: some Sequence<UInt8>, to key: some KeyConvertible) -> Self {
+            Self(kind: .appendBytes(key.asKey, Data(bytes)))
         }
 
-        public static func append(bytes: some Sequence<UInt8>, to key: Key) -> Self {
-            Self(writes: true) {
-                $0.append.key = key.data
-                $0.append.suffix = .init(bytes)
-            }
-        }
-
-        /// Adds to a counter, as ``Swiftwater/increment(_:by:ttl:)`` does.
-        public static func increment(_ key: Key, by amount: Int64 = 1, ttl: Duration? = nil) -> Self {
-            Self(writes: true) {
-                $0.increment.key = key.data
-                $0.increment.by = amount
-                $0.increment.ttlMs = ttl?.asTimeToLive ?? 0
-            }
+        /// Adds to a counter, as ``KeyValueStore/increment(_:by:ttl:min:max:)`` does.
+        public static func increment(
+            _ key: some KeyConvertible, by amount: Int64 = 1, ttl: Duration? = nil, min: Int64? = nil, max: Int64? = nil
+        ) -> Self {
+            Self(kind: .increment(key.asKey, Increment(amount: amount, ttl: ttl, min: min, max: max)))
         }
 
         /// A nested transaction. Its conditions see the store as it was before the outermost transaction.
-        public static func transact(if conditions: [Condition], then operations: [Self], else otherwise: [Self] = []) -> Self {
-            let all = operations + otherwise
-            return Self(writes: all.contains(where: \.writes), hasEmptyDeletion: all.contains(where: \.hasEmptyDeletion)) {
-                $0.transact.compare = conditions.map(\.proto)
-                $0.transact.operations = operations.map(\.proto)
-                $0.transact.otherwise = otherwise.map(\.proto)
+        public static func transact(if conditions: [TypedCondition<Content>], then operations: [Self], else otherwise: [Self] = []) -> Self
+        {
+            Self(kind: .transact(conditions, operations, otherwise))
+        }
+
+        func proto(in namespace: Namespace<Content>) throws -> ProtoOperation {
+            var proto = ProtoOperation()
+            switch kind {
+            case .get(let keys, let limit):
+                proto.range = try namespace.rangeRequest(keys, limit: limit)
+            case .delete(let keys, let given):
+                guard !given.contains("") else {
+                    let remedy = "use delete(from:) or delete(before:) for an open range, or deleteAll for every key"
+                    throw SwiftwaterError(.invalidArgument, "a deletion has an empty prefix or bound; \(remedy)")
+                }
+                proto.deleteRange = .init(try namespace.absolute(keys))
+            case .set(let key, let value, let expiry, let keepTTL):
+                proto.set = try namespace.setRequest(key, value, expiry, keepTTL: keepTTL)
+            case .appendItem(let key, let item):
+                proto.append.key = try namespace.absolute(key)
+                proto.append.item = item
+            case .appendBytes(let key, let bytes):
+                proto.append.key = try namespace.absolute(key)
+                proto.append.suffix = bytes
+            case .increment(let key, let increment):
+                proto.increment = increment.request(for: try namespace.absolute(key))
+            case .transact(let conditions, let operations, let otherwise):
+                proto.transact.compare = try conditions.map { try $0.proto(in: namespace) }
+                proto.transact.operations = try operations.map { try $0.proto(in: namespace) }
+                proto.transact.otherwise = try otherwise.map { try $0.proto(in: namespace) }
             }
+            return proto
         }
     }
 }
+
+extension TypedTransaction.Operation: Equatable where Content: Equatable {}
+extension TypedTransaction.Operation: Hashable where Content: Hashable {}
+extension TypedTransaction.Operation.Kind: Equatable where Content: Equatable {}
+extension TypedTransaction.Operation.Kind: Hashable where Content: Hashable {}
 #endif

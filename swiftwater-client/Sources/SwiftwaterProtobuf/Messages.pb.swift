@@ -1,4 +1,4 @@
-// Made by scripts/generate-library-proto from definitions with SHA-256 20c040873389281c964fa43a03c1ff9bb9082d3ce99d0447f3b259ab0c8764a5.
+// Made by scripts/generate-library-proto from definitions with SHA-256 04bda53dce6950c55ba25880e662940fb19b725d89c79d76ea69e5b0691f9095.
 // DO NOT EDIT.
 // swift-format-ignore-file
 // swiftlint:disable all
@@ -183,6 +183,8 @@ package nonisolated struct ProtoGetRequest: Sendable {
 
   package var key: Data = Data()
 
+  package var withoutValue: Bool = false
+
   package var atRevision: UInt64 = 0
 
   package var consistency: ProtoConsistency = .linearizable
@@ -265,6 +267,8 @@ package nonisolated struct ProtoSetRequest: Sendable {
   package var hasRequestID: Bool {self._requestID != nil}
   /// Clears the value of `requestID`. Subsequent reads from it will return its default value.
   package mutating func clearRequestID() {self._requestID = nil}
+
+  package var mayCreate: Bool = false
 
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1160,6 +1164,211 @@ package nonisolated struct ProtoOperationResult: Sendable {
   package init() {}
 }
 
+package nonisolated struct ProtoGatherRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var calls: [ProtoGatheredCall] = []
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoGatheredCall: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var request: ProtoGatheredCall.OneOf_Request? = nil
+
+  package var get: ProtoGetRequest {
+    get {
+      if case .get(let v)? = request {return v}
+      return ProtoGetRequest()
+    }
+    set {request = .get(newValue)}
+  }
+
+  package var set: ProtoSetRequest {
+    get {
+      if case .set(let v)? = request {return v}
+      return ProtoSetRequest()
+    }
+    set {request = .set(newValue)}
+  }
+
+  package var strlen: ProtoStrlenRequest {
+    get {
+      if case .strlen(let v)? = request {return v}
+      return ProtoStrlenRequest()
+    }
+    set {request = .strlen(newValue)}
+  }
+
+  package var append: ProtoAppendRequest {
+    get {
+      if case .append(let v)? = request {return v}
+      return ProtoAppendRequest()
+    }
+    set {request = .append(newValue)}
+  }
+
+  package var transact: ProtoTransactRequest {
+    get {
+      if case .transact(let v)? = request {return v}
+      return ProtoTransactRequest()
+    }
+    set {request = .transact(newValue)}
+  }
+
+  package var increment: ProtoIncrementRequest {
+    get {
+      if case .increment(let v)? = request {return v}
+      return ProtoIncrementRequest()
+    }
+    set {request = .increment(newValue)}
+  }
+
+  package var traceparent: String = String()
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package nonisolated enum OneOf_Request: Equatable, Sendable {
+    case get(ProtoGetRequest)
+    case set(ProtoSetRequest)
+    case strlen(ProtoStrlenRequest)
+    case append(ProtoAppendRequest)
+    case transact(ProtoTransactRequest)
+    case increment(ProtoIncrementRequest)
+
+  }
+
+  package init() {}
+}
+
+package nonisolated struct ProtoGatherResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var results: [ProtoGatheredResult] = []
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoGatheredResult: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var response: ProtoGatheredResult.OneOf_Response? = nil
+
+  package var error: ProtoCallError {
+    get {
+      if case .error(let v)? = response {return v}
+      return ProtoCallError()
+    }
+    set {response = .error(newValue)}
+  }
+
+  package var get: ProtoGetResponse {
+    get {
+      if case .get(let v)? = response {return v}
+      return ProtoGetResponse()
+    }
+    set {response = .get(newValue)}
+  }
+
+  package var set: ProtoSetResponse {
+    get {
+      if case .set(let v)? = response {return v}
+      return ProtoSetResponse()
+    }
+    set {response = .set(newValue)}
+  }
+
+  package var strlen: ProtoStrlenResponse {
+    get {
+      if case .strlen(let v)? = response {return v}
+      return ProtoStrlenResponse()
+    }
+    set {response = .strlen(newValue)}
+  }
+
+  package var append: ProtoAppendResponse {
+    get {
+      if case .append(let v)? = response {return v}
+      return ProtoAppendResponse()
+    }
+    set {response = .append(newValue)}
+  }
+
+  package var transact: ProtoTransactResponse {
+    get {
+      if case .transact(let v)? = response {return v}
+      return ProtoTransactResponse()
+    }
+    set {response = .transact(newValue)}
+  }
+
+  package var increment: ProtoIncrementResponse {
+    get {
+      if case .increment(let v)? = response {return v}
+      return ProtoIncrementResponse()
+    }
+    set {response = .increment(newValue)}
+  }
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package nonisolated enum OneOf_Response: Equatable, Sendable {
+    case error(ProtoCallError)
+    case get(ProtoGetResponse)
+    case set(ProtoSetResponse)
+    case strlen(ProtoStrlenResponse)
+    case append(ProtoAppendResponse)
+    case transact(ProtoTransactResponse)
+    case increment(ProtoIncrementResponse)
+
+  }
+
+  package init() {}
+}
+
+package nonisolated struct ProtoCallError: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var code: UInt32 = 0
+
+  package var message: String = String()
+
+  package var trailers: [ProtoCallError.Trailer] = []
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package nonisolated struct Trailer: Sendable {
+    // SwiftProtobuf.Message conformance is added in an extension below. See the
+    // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+    // methods supported on all messages.
+
+    package var name: String = String()
+
+    package var value: String = String()
+
+    package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+    package init() {}
+  }
+
+  package init() {}
+}
+
 package nonisolated struct ProtoWatchRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -1490,9 +1699,20 @@ package nonisolated struct ProtoLeaseRevokeRequest: Sendable {
 
   package var id: UInt64 = 0
 
+  package var abandoned: ProtoRequestId {
+    get {_abandoned ?? ProtoRequestId()}
+    set {_abandoned = newValue}
+  }
+  /// Returns true if `abandoned` has been explicitly set.
+  package var hasAbandoned: Bool {self._abandoned != nil}
+  /// Clears the value of `abandoned`. Subsequent reads from it will return its default value.
+  package mutating func clearAbandoned() {self._abandoned = nil}
+
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
   package init() {}
+
+  fileprivate var _abandoned: ProtoRequestId? = nil
 }
 
 package nonisolated struct ProtoLeaseRevokeResponse: Sendable {
@@ -1537,6 +1757,38 @@ package nonisolated struct ProtoLeaseTimeToLiveResponse: Sendable {
   package var keys: [Data] = []
 
   package var more: Bool = false
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoExpiryRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var key: Data = Data()
+
+  package var renew: Bool = false
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoExpiryResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var exists: Bool = false
+
+  package var lease: UInt64 = 0
+
+  package var ttlMs: UInt64 = 0
+
+  package var leftMs: UInt64 = 0
 
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1603,11 +1855,50 @@ package nonisolated struct ProtoLockRequest: Sendable {
   /// Clears the value of `value`. Subsequent reads from it will return its default value.
   package mutating func clearValue() {self._value = nil}
 
+  package var token: UInt64 = 0
+
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
   package init() {}
 
   fileprivate var _value: ProtoValue? = nil
+}
+
+package nonisolated struct ProtoContendRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var name: Data = Data()
+
+  package var lease: UInt64 = 0
+
+  package var value: ProtoValue {
+    get {_value ?? ProtoValue()}
+    set {_value = newValue}
+  }
+  /// Returns true if `value` has been explicitly set.
+  package var hasValue: Bool {self._value != nil}
+  /// Clears the value of `value`. Subsequent reads from it will return its default value.
+  package mutating func clearValue() {self._value = nil}
+
+  package var ttlMs: UInt64 = 0
+
+  package var requestID: ProtoRequestId {
+    get {_requestID ?? ProtoRequestId()}
+    set {_requestID = newValue}
+  }
+  /// Returns true if `requestID` has been explicitly set.
+  package var hasRequestID: Bool {self._requestID != nil}
+  /// Clears the value of `requestID`. Subsequent reads from it will return its default value.
+  package mutating func clearRequestID() {self._requestID = nil}
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+
+  fileprivate var _value: ProtoValue? = nil
+  fileprivate var _requestID: ProtoRequestId? = nil
 }
 
 package nonisolated struct ProtoLockResponse: Sendable {
@@ -1919,7 +2210,7 @@ nonisolated extension ProtoPingResponse: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension ProtoGetRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".GetRequest"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}key\0\u{4}\u{5}at_revision\0\u{1}consistency\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}key\0\u{3}without_value\0\u{4}\u{4}at_revision\0\u{1}consistency\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1928,6 +2219,7 @@ nonisolated extension ProtoGetRequest: SwiftProtobuf.Message, SwiftProtobuf._Mes
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularBytesField(value: &self.key) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.withoutValue) }()
       case 6: try { try decoder.decodeSingularUInt64Field(value: &self.atRevision) }()
       case 7: try { try decoder.decodeSingularEnumField(value: &self.consistency) }()
       default: break
@@ -1938,6 +2230,9 @@ nonisolated extension ProtoGetRequest: SwiftProtobuf.Message, SwiftProtobuf._Mes
   package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
     if !self.key.isEmpty {
       try visitor.visitSingularBytesField(value: self.key, fieldNumber: 1)
+    }
+    if self.withoutValue != false {
+      try visitor.visitSingularBoolField(value: self.withoutValue, fieldNumber: 2)
     }
     if self.atRevision != 0 {
       try visitor.visitSingularUInt64Field(value: self.atRevision, fieldNumber: 6)
@@ -1950,6 +2245,7 @@ nonisolated extension ProtoGetRequest: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
   package static func ==(lhs: ProtoGetRequest, rhs: ProtoGetRequest) -> Bool {
     if lhs.key != rhs.key {return false}
+    if lhs.withoutValue != rhs.withoutValue {return false}
     if lhs.atRevision != rhs.atRevision {return false}
     if lhs.consistency != rhs.consistency {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
@@ -2018,7 +2314,7 @@ nonisolated extension ProtoGetResponse: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension ProtoSetRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".SetRequest"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}key\0\u{1}value\0\u{1}lease\0\u{3}ttl_ms\0\u{3}keep_value\0\u{3}keep_lease\0\u{3}with_previous\0\u{3}request_id\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}key\0\u{1}value\0\u{1}lease\0\u{3}ttl_ms\0\u{3}keep_value\0\u{3}keep_lease\0\u{3}with_previous\0\u{3}request_id\0\u{3}may_create\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2034,6 +2330,7 @@ nonisolated extension ProtoSetRequest: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 6: try { try decoder.decodeSingularBoolField(value: &self.keepLease) }()
       case 7: try { try decoder.decodeSingularBoolField(value: &self.withPrevious) }()
       case 8: try { try decoder.decodeSingularMessageField(value: &self._requestID) }()
+      case 9: try { try decoder.decodeSingularBoolField(value: &self.mayCreate) }()
       default: break
       }
     }
@@ -2068,6 +2365,9 @@ nonisolated extension ProtoSetRequest: SwiftProtobuf.Message, SwiftProtobuf._Mes
     try { if let v = self._requestID {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 8)
     } }()
+    if self.mayCreate != false {
+      try visitor.visitSingularBoolField(value: self.mayCreate, fieldNumber: 9)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2080,6 +2380,7 @@ nonisolated extension ProtoSetRequest: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if lhs.keepLease != rhs.keepLease {return false}
     if lhs.withPrevious != rhs.withPrevious {return false}
     if lhs._requestID != rhs._requestID {return false}
+    if lhs.mayCreate != rhs.mayCreate {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -3636,6 +3937,433 @@ nonisolated extension ProtoOperationResult: SwiftProtobuf.Message, SwiftProtobuf
   }
 }
 
+nonisolated extension ProtoGatherRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".GatherRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}calls\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.calls) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.calls.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.calls, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoGatherRequest, rhs: ProtoGatherRequest) -> Bool {
+    if lhs.calls != rhs.calls {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoGatheredCall: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".GatheredCall"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\u{2}get\0\u{1}set\0\u{1}strlen\0\u{2}\u{2}append\0\u{2}\u{2}transact\0\u{2}\u{3}increment\0\u{2}\u{3}traceparent\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 2: try {
+        var v: ProtoGetRequest?
+        var hadOneofValue = false
+        if let current = self.request {
+          hadOneofValue = true
+          if case .get(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.request = .get(v)
+        }
+      }()
+      case 3: try {
+        var v: ProtoSetRequest?
+        var hadOneofValue = false
+        if let current = self.request {
+          hadOneofValue = true
+          if case .set(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.request = .set(v)
+        }
+      }()
+      case 4: try {
+        var v: ProtoStrlenRequest?
+        var hadOneofValue = false
+        if let current = self.request {
+          hadOneofValue = true
+          if case .strlen(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.request = .strlen(v)
+        }
+      }()
+      case 6: try {
+        var v: ProtoAppendRequest?
+        var hadOneofValue = false
+        if let current = self.request {
+          hadOneofValue = true
+          if case .append(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.request = .append(v)
+        }
+      }()
+      case 8: try {
+        var v: ProtoTransactRequest?
+        var hadOneofValue = false
+        if let current = self.request {
+          hadOneofValue = true
+          if case .transact(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.request = .transact(v)
+        }
+      }()
+      case 11: try {
+        var v: ProtoIncrementRequest?
+        var hadOneofValue = false
+        if let current = self.request {
+          hadOneofValue = true
+          if case .increment(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.request = .increment(v)
+        }
+      }()
+      case 14: try { try decoder.decodeSingularStringField(value: &self.traceparent) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    switch self.request {
+    case .get?: try {
+      guard case .get(let v)? = self.request else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    }()
+    case .set?: try {
+      guard case .set(let v)? = self.request else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
+    }()
+    case .strlen?: try {
+      guard case .strlen(let v)? = self.request else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
+    }()
+    case .append?: try {
+      guard case .append(let v)? = self.request else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
+    }()
+    case .transact?: try {
+      guard case .transact(let v)? = self.request else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 8)
+    }()
+    case .increment?: try {
+      guard case .increment(let v)? = self.request else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
+    }()
+    case nil: break
+    }
+    if !self.traceparent.isEmpty {
+      try visitor.visitSingularStringField(value: self.traceparent, fieldNumber: 14)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoGatheredCall, rhs: ProtoGatheredCall) -> Bool {
+    if lhs.request != rhs.request {return false}
+    if lhs.traceparent != rhs.traceparent {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoGatherResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".GatherResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}results\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.results) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.results.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.results, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoGatherResponse, rhs: ProtoGatherResponse) -> Bool {
+    if lhs.results != rhs.results {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoGatheredResult: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".GatheredResult"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}error\0\u{1}get\0\u{1}set\0\u{1}strlen\0\u{2}\u{2}append\0\u{2}\u{2}transact\0\u{2}\u{3}increment\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try {
+        var v: ProtoCallError?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .error(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .error(v)
+        }
+      }()
+      case 2: try {
+        var v: ProtoGetResponse?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .get(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .get(v)
+        }
+      }()
+      case 3: try {
+        var v: ProtoSetResponse?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .set(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .set(v)
+        }
+      }()
+      case 4: try {
+        var v: ProtoStrlenResponse?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .strlen(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .strlen(v)
+        }
+      }()
+      case 6: try {
+        var v: ProtoAppendResponse?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .append(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .append(v)
+        }
+      }()
+      case 8: try {
+        var v: ProtoTransactResponse?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .transact(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .transact(v)
+        }
+      }()
+      case 11: try {
+        var v: ProtoIncrementResponse?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .increment(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .increment(v)
+        }
+      }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    switch self.response {
+    case .error?: try {
+      guard case .error(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+    }()
+    case .get?: try {
+      guard case .get(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    }()
+    case .set?: try {
+      guard case .set(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
+    }()
+    case .strlen?: try {
+      guard case .strlen(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
+    }()
+    case .append?: try {
+      guard case .append(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
+    }()
+    case .transact?: try {
+      guard case .transact(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 8)
+    }()
+    case .increment?: try {
+      guard case .increment(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
+    }()
+    case nil: break
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoGatheredResult, rhs: ProtoGatheredResult) -> Bool {
+    if lhs.response != rhs.response {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoCallError: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".CallError"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}code\0\u{1}message\0\u{1}trailers\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularUInt32Field(value: &self.code) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.message) }()
+      case 3: try { try decoder.decodeRepeatedMessageField(value: &self.trailers) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.code != 0 {
+      try visitor.visitSingularUInt32Field(value: self.code, fieldNumber: 1)
+    }
+    if !self.message.isEmpty {
+      try visitor.visitSingularStringField(value: self.message, fieldNumber: 2)
+    }
+    if !self.trailers.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.trailers, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoCallError, rhs: ProtoCallError) -> Bool {
+    if lhs.code != rhs.code {return false}
+    if lhs.message != rhs.message {return false}
+    if lhs.trailers != rhs.trailers {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoCallError.Trailer: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = ProtoCallError.protoMessageName + ".Trailer"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}value\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.value) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.value.isEmpty {
+      try visitor.visitSingularStringField(value: self.value, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoCallError.Trailer, rhs: ProtoCallError.Trailer) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.value != rhs.value {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
 nonisolated extension ProtoWatchRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".WatchRequest"
   package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}key\0\u{1}prefix\0\u{1}span\0\u{3}from_revision\0\u{3}with_previous\0\u{1}only\0")
@@ -4168,7 +4896,7 @@ nonisolated extension ProtoLeaseKeepAliveResponse: SwiftProtobuf.Message, SwiftP
 
 nonisolated extension ProtoLeaseRevokeRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".LeaseRevokeRequest"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}abandoned\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -4177,20 +4905,29 @@ nonisolated extension ProtoLeaseRevokeRequest: SwiftProtobuf.Message, SwiftProto
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularUInt64Field(value: &self.id) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._abandoned) }()
       default: break
       }
     }
   }
 
   package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
     if self.id != 0 {
       try visitor.visitSingularUInt64Field(value: self.id, fieldNumber: 1)
     }
+    try { if let v = self._abandoned {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   package static func ==(lhs: ProtoLeaseRevokeRequest, rhs: ProtoLeaseRevokeRequest) -> Bool {
     if lhs.id != rhs.id {return false}
+    if lhs._abandoned != rhs._abandoned {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -4316,6 +5053,86 @@ nonisolated extension ProtoLeaseTimeToLiveResponse: SwiftProtobuf.Message, Swift
   }
 }
 
+nonisolated extension ProtoExpiryRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".ExpiryRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}key\0\u{1}renew\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.key) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.renew) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.key.isEmpty {
+      try visitor.visitSingularBytesField(value: self.key, fieldNumber: 1)
+    }
+    if self.renew != false {
+      try visitor.visitSingularBoolField(value: self.renew, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoExpiryRequest, rhs: ProtoExpiryRequest) -> Bool {
+    if lhs.key != rhs.key {return false}
+    if lhs.renew != rhs.renew {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoExpiryResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".ExpiryResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}exists\0\u{1}lease\0\u{3}ttl_ms\0\u{3}left_ms\0\u{b}header\0\u{c}\u{f}\u{1}")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBoolField(value: &self.exists) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.lease) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.ttlMs) }()
+      case 4: try { try decoder.decodeSingularUInt64Field(value: &self.leftMs) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.exists != false {
+      try visitor.visitSingularBoolField(value: self.exists, fieldNumber: 1)
+    }
+    if self.lease != 0 {
+      try visitor.visitSingularUInt64Field(value: self.lease, fieldNumber: 2)
+    }
+    if self.ttlMs != 0 {
+      try visitor.visitSingularUInt64Field(value: self.ttlMs, fieldNumber: 3)
+    }
+    if self.leftMs != 0 {
+      try visitor.visitSingularUInt64Field(value: self.leftMs, fieldNumber: 4)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoExpiryResponse, rhs: ProtoExpiryResponse) -> Bool {
+    if lhs.exists != rhs.exists {return false}
+    if lhs.lease != rhs.lease {return false}
+    if lhs.ttlMs != rhs.ttlMs {return false}
+    if lhs.leftMs != rhs.leftMs {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
 nonisolated extension ProtoLeaseListRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".LeaseListRequest"
   package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}start_after\0\u{1}limit\0")
@@ -4423,7 +5240,7 @@ nonisolated extension ProtoLeaseInfo: SwiftProtobuf.Message, SwiftProtobuf._Mess
 
 nonisolated extension ProtoLockRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".LockRequest"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}lease\0\u{1}value\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}lease\0\u{1}value\0\u{1}token\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -4434,6 +5251,7 @@ nonisolated extension ProtoLockRequest: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 1: try { try decoder.decodeSingularBytesField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularUInt64Field(value: &self.lease) }()
       case 3: try { try decoder.decodeSingularMessageField(value: &self._value) }()
+      case 4: try { try decoder.decodeSingularUInt64Field(value: &self.token) }()
       default: break
       }
     }
@@ -4453,6 +5271,9 @@ nonisolated extension ProtoLockRequest: SwiftProtobuf.Message, SwiftProtobuf._Me
     try { if let v = self._value {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
     } }()
+    if self.token != 0 {
+      try visitor.visitSingularUInt64Field(value: self.token, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -4460,6 +5281,61 @@ nonisolated extension ProtoLockRequest: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.name != rhs.name {return false}
     if lhs.lease != rhs.lease {return false}
     if lhs._value != rhs._value {return false}
+    if lhs.token != rhs.token {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoContendRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".ContendRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}lease\0\u{1}value\0\u{3}ttl_ms\0\u{4}\u{4}request_id\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.lease) }()
+      case 3: try { try decoder.decodeSingularMessageField(value: &self._value) }()
+      case 4: try { try decoder.decodeSingularUInt64Field(value: &self.ttlMs) }()
+      case 8: try { try decoder.decodeSingularMessageField(value: &self._requestID) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.name.isEmpty {
+      try visitor.visitSingularBytesField(value: self.name, fieldNumber: 1)
+    }
+    if self.lease != 0 {
+      try visitor.visitSingularUInt64Field(value: self.lease, fieldNumber: 2)
+    }
+    try { if let v = self._value {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
+    } }()
+    if self.ttlMs != 0 {
+      try visitor.visitSingularUInt64Field(value: self.ttlMs, fieldNumber: 4)
+    }
+    try { if let v = self._requestID {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 8)
+    } }()
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoContendRequest, rhs: ProtoContendRequest) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.lease != rhs.lease {return false}
+    if lhs._value != rhs._value {return false}
+    if lhs.ttlMs != rhs.ttlMs {return false}
+    if lhs._requestID != rhs._requestID {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

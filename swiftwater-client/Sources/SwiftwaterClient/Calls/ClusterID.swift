@@ -18,4 +18,24 @@ struct ClusterID: Sendable {
         if value == 0 { value = other }
     }
 }
+
+/// The stores of a client's newest listings, by revision. A watch from the revision after one of them continues that listing.
+struct RecentListings {
+    private static let limit = 1024
+    private var clusters: [Revision: ClusterID] = [:]
+    private var older: [Revision: ClusterID] = [:]
+
+    subscript(revision: Revision) -> ClusterID? { clusters[revision] ?? older[revision] }
+
+    mutating func add(_ revision: Revision, in cluster: ClusterID) {
+        if clusters.count == Self.limit { older = exchange(&clusters, with: [:]) }
+        clusters[revision] = cluster
+    }
+
+    /// Once a watch has reported the other store, the caller's next revision is one of that store.
+    mutating func remove(_ revision: Revision) {
+        clusters[revision] = nil
+        older[revision] = nil
+    }
+}
 #endif

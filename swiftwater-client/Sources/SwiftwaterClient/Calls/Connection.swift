@@ -1,7 +1,9 @@
 #if NIO
 import GRPCCore
 import GRPCNIOTransportHTTP2Posix
+import GRPCProtobuf
 import NIOCore
+import SwiftProtobuf
 import Synchronization
 
 /// A gRPC client for one endpoint. It closes when neither its member nor an attempt refers to it any more.
@@ -9,8 +11,10 @@ final class Connection: Sendable {
     /// The part that the transport shares. A reference to the connection itself would keep it open.
     final class State: Sendable {
         let unaryCalls = Atomic(0)
-        /// A TCP connection has ended. gRPC would open the next one with the same certificates.
-        let hasDisconnected = Atomic(false)
+        /// Counts the TCP connections that have ended. gRPC opens the next one by itself, with the same certificates.
+        let disconnects = Atomic(0)
+        /// The member does not know KV.Gather, or a proxy does not admit it.
+        let refusesGather = Atomic(false)
         /// The address that the connection tries first, if the endpoint is a name.
         let address: Mutex<String?>
         let addressCount = Atomic(1)
@@ -18,14 +22,22 @@ final class Connection: Sendable {
         init(address: String?) { self.address = Mutex(address) }
     }
 
-    let grpc: GRPCClient<HTTP2ClientTransport.Posix>
+    /// Above the largest answer, 16 MiB: refusing an answer would hide that a write was applied.
+    private static let messageLimit = 32 << 20
+
+    let lanes = Lane.Kind.allCases.map(Lane.init)
+    private let grpc: GRPCClient<HTTP2ClientTransport.Posix>
     let state: State
+    let tlsFindings: TLSFindings
     let created = Instant.now
     private let lifetime = AsyncStream<Void>.makeStream()
 
     init(to target: any ResolvableTarget, after previous: Connection?, options: Swiftwater.Options, tls: TLSLoader) throws {
         let previousAddress = previous?.state.address.withLock { $0 }
         let state = State(address: previousAddress)
+        let findings = previous?.tlsFindings ?? TLSFindings()
+        let security = tls.current()
+        let checkedName = security.checksNames ? (target as? ResolvableTargets.DNS)?.host : nil
         let config = HTTP2ClientTransport.Posix.Config.defaults {
             // Pings make an idle member speak, and SilenceHandler closes the connection if it does not. gRPC's own timeout would also
             // close a slow link, where a ping waits behind a large value.
@@ -35,6 +47,7 @@ final class Connection: Sendable {
                 channel.eventLoop.makeCompletedFuture {
                     let timer = IdleStateHandler(readTimeout: TimeAmount(options.attemptTimeout * 2.5))
                     try channel.pipeline.syncOperations.addHandlers([timer, SilenceHandler(state)], position: .first)
+                    try channel.pipeline.syncOperations.addTLSChecks(name: checkedName, findings: findings)
                 }
             }
             // gRPC's default would leave a restarted member unused for up to two minutes.
@@ -43,10 +56,12 @@ final class Connection: Sendable {
         var resolvers = NameResolverRegistry.defaults
         resolvers.removeFactory(ofType: NameResolvers.DNS.self)
         resolvers.registerFactory(RotatingResolver(previousAddress: previousAddress, state: state))
-        let security = tls.current()
         self.state = state
+        tlsFindings = findings
         grpc = GRPCClient(
-            transport: try .http2NIOPosix(target: target, transportSecurity: security, config: config, resolverRegistry: resolvers))
+            transport: try .http2NIOPosix(
+                target: target, transportSecurity: security, config: config, resolverRegistry: resolvers,
+                eventLoopGroup: LibraryThread.shared.loop))
     }
 
     deinit { lifetime.continuation.finish() }
@@ -57,6 +72,62 @@ final class Connection: Sendable {
             try await supervised(by: [grpc.runConnections]) { for await _ in released {} }
         }
     }
+
+    /// Makes one gRPC call. gRPC asks for the request only when it has a connection, so nothing is sent unless `request` returns.
+    func exchange<Request, Response>(
+        _ method: RPC.Method<Request, Response>, metadata: Metadata, request: @escaping @Sendable () throws -> Request,
+        receive: @escaping @Sendable (Response) async throws -> Void
+    ) async throws {
+        var options = CallOptions.defaults
+        options.maxRequestMessageBytes = Self.messageLimit
+        options.maxResponseMessageBytes = Self.messageLimit
+        let outgoing = StreamingClientRequest(of: Request.self, metadata: metadata) { try await $0.write(request()) }
+        try await grpc.bidirectionalStreaming(
+            request: outgoing, descriptor: method.descriptor, serializer: ProtobufSerializer<Request>(),
+            deserializer: ProtobufDeserializer<Response>(), options: options
+        ) { response in
+            for try await part in try response.accepted.get().bodyParts {
+                guard case .message(let message) = part else { return }
+                try await receive(message)
+            }
+            throw RPCError(code: .unavailable, message: "the call ended without a status")
+        }
+    }
+
+    /// Starts a call with one response on the library's thread. gRPC's own timeout would need one of Swift's threads.
+    func start<Request, Response>(
+        _ method: RPC.Method<Request, Response>, metadata: Metadata, timeout: Duration,
+        request: @escaping @Sendable () throws -> Request, then finish: @escaping @Sendable (Result<Response, RPCError>) -> Void
+    ) {
+        let alarm = Mutex<Alarm?>(nil)
+        state.unaryCalls.add(1, ordering: .relaxed)
+        let task = spawn {
+            var metadata = metadata
+            metadata.addString(timeout.asHeader, forKey: "grpc-timeout")
+            let result = Mutex<Result<Response, RPCError>>(.failure(RPCError(code: .unknown, message: "the call ended without an answer")))
+            do {
+                try await self.exchange(method, metadata: metadata, request: request) { answer in result.withLock { $0 = .success(answer) }
+                }
+            } catch {
+                result.withLock { $0 = .failure(Task.isCancelled ? .silence : RPCError(status: error)) }
+            }
+            alarm.withLock { $0 }?.cancel()
+            self.state.unaryCalls.subtract(1, ordering: .relaxed)
+            finish(result.withLock { $0 })
+        }
+        alarm.withLock { $0 = Alarm(at: .now + timeout) { task.cancel() } }
+    }
+}
+
+extension RPCError {
+    static let silence = RPCError(code: .deadlineExceeded, message: "the member is silent")
+
+    init(status error: any Error) { self = error as? RPCError ?? RPCError(code: .unavailable, message: "\(error)") }
+}
+
+extension Duration {
+    /// The header `grpc-timeout` takes at most eight digits.
+    fileprivate var asHeader: String { self < .seconds(10_000) ? "\(asTimeToLive)m" : "\(components.seconds / 60)M" }
 }
 
 /// Resolves a name, and starts at the address after the previous connection's. gRPC alone would stay with a silent first address.
@@ -90,7 +161,7 @@ private final class SilenceHandler: ChannelInboundHandler {
     init(_ state: Connection.State) { self.state = state }
 
     func channelInactive(context: ChannelHandlerContext) {
-        state.hasDisconnected.store(true, ordering: .relaxed)
+        state.disconnects.add(1, ordering: .relaxed)
         context.fireChannelInactive()
     }
 

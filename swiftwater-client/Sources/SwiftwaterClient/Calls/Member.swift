@@ -9,6 +9,8 @@ final class Member: Sendable {
     private static let shortestConnection = Duration.milliseconds(250)
 
     let endpoint: String
+    let host: String
+    let port: Int
     /// Keeps the log at one line for each outage.
     let isFailing = Atomic(false)
     let hasAnswered = Atomic(false)
@@ -20,7 +22,7 @@ final class Member: Sendable {
 
     var connection: Connection {
         let last = current.withLock { $0 }
-        guard options.tls != nil, last.state.hasDisconnected.load(ordering: .relaxed) else { return last }
+        guard options.tls != nil, last.state.disconnects.load(ordering: .relaxed) > 0 else { return last }
         replace(last)
         return current.withLock { $0 }
     }
@@ -35,7 +37,8 @@ final class Member: Sendable {
         self.endpoint = endpoint
         self.options = options
         self.tls = tls
-        target = try Self.target(endpoint)
+        (host, port) = try Self.parse(endpoint)
+        target = Self.target(host: host, port: port)
         let first = try Connection(to: target, after: nil, options: options, tls: tls)
         current = Mutex(first)
         transports.continuation.yield(first.run)
@@ -60,11 +63,15 @@ final class Member: Sendable {
         }
     }
 
-    private static func target(_ endpoint: String) throws -> any ResolvableTarget & Sendable {
+    private static func parse(_ endpoint: String) throws -> (host: String, port: Int) {
         guard let parts = endpoint.wholeMatch(of: #/(?i:https?://)?(?:\[(.+)\]|([\w.-]+)):(\d+)/?/#),
             let host = (parts.1 ?? parts.2).map(String.init),
             let port = Int(parts.3), (1...65535).contains(port)
         else { throw SwiftwaterError(.invalidArgument, "the endpoint '\(endpoint)' is not one host:port or [IPv6]:port") }
+        return (host, port)
+    }
+
+    private static func target(host: String, port: Int) -> any ResolvableTarget & Sendable {
         // A DNS target would put an IP address into TLS's server name, which RFC 6066 forbids.
         switch try? NIOCore.SocketAddress(ipAddress: host, port: port) {
         case .v4: return ResolvableTargets.IPv4.ipv4(address: host, port: port)

@@ -6,8 +6,15 @@ struct Retry {
     /// The write was not applied, and may be sent in a new session.
     struct SessionExpired: Error {}
 
-    let options: Swiftwater.Options
-    private let isWrite: Bool
+    let timeout: Duration
+    /// The time for one member, until it doubles.
+    var patience: Duration
+    /// The call and its session wait in no queue of the client's.
+    var isUrgent = false
+    var isAnonymous = false
+    /// The caller has another way, so it does not look for a member that knows the call.
+    var hasFallback = false
+    var isWrite = false
     private(set) var deadline: Instant
     /// An earlier attempt at the write may have been applied.
     private(set) var isInDoubt = false
@@ -15,15 +22,22 @@ struct Retry {
     private var failures = 0
     private var timeouts = 0
 
-    init(_ options: Swiftwater.Options, isWrite: Bool = false, deadline: Instant? = nil) {
-        self.options = options
-        self.isWrite = isWrite
-        self.deadline = deadline ?? .now + options.timeout
+    init(timeout: Duration, patience: Duration) {
+        self.timeout = timeout
+        self.patience = patience
+        deadline = .now + timeout
+    }
+
+    /// The rules for a call that this one waits for, such as signing in.
+    var prerequisite: Retry {
+        var retry = Retry(timeout: deadline - .now, patience: patience)
+        retry.isUrgent = true
+        return retry
     }
 
     /// Returns how to go on after a failed attempt, or throws the error that ends the call.
-    mutating func step(after failure: Attempt.Failure) throws -> Step {
-        if failure.madeProgress { self = Retry(options) } else { failures += 1 }
+    mutating func step(after failure: Attempt.Failure, canSignIn: Bool) throws -> Step {
+        if failure.madeProgress { self = Retry(timeout: timeout, patience: patience) } else { failures += 1 }
         switch failure.code {
         case .unavailable:
             if failure.timedOut { timeouts += 1 }
@@ -34,10 +48,9 @@ struct Retry {
             return .sameMember
         case .resourceExhausted where failure.isOverload || isInDoubt || failure.madeProgress:
             return .nextMember
-        case .incompatible where failure.isUnknownCall:
+        case .incompatible where failure.isUnknownCall && !hasFallback:
             return .nextMember
-        case .unauthenticated where !hasSignedInAgain:
-            guard case .named = options.user else { break }
+        case .unauthenticated where canSignIn && !hasSignedInAgain:
             hasSignedInAgain = true
             return .signInAgain
         case .failedPrecondition where failure.isSessionExpired && !isInDoubt:
@@ -48,23 +61,21 @@ struct Retry {
         default:
             break
         }
-        throw SwiftwaterError(failure.code, failure.reason)
+        throw failure.error
     }
 
     /// Doubles after each round of timeouts. Otherwise an overloaded client or cluster would never finish an attempt.
-    func attemptTimeout(members: Int) -> Duration {
-        min(options.attemptTimeout * (1 << min(timeouts / members, 5)), deadline - .now)
-    }
+    func attemptTimeout(members: Int) -> Duration { timeouts < members ? patience : patience * (1 << min(timeouts / members, 5)) }
 
     /// Waits after a broken stream, and after each round in which all members failed: twice as long each time, with jitter.
     func backOff(members: Int) async throws {
         guard failures.isMultiple(of: members) else { return }
-        let pause = Duration.milliseconds(10 << min(failures / members, 5)) * Double.random(in: 0.5...1)
-        try await Task.sleep(until: min(.now + pause, deadline))
+        let length = Duration.milliseconds(10 << min(failures / members, 5)) * Double.random(in: 0.5...1)
+        try await pause(until: min(.now + length, deadline))
     }
 }
 
-/// Repeats `work` for as long as it fails with one of these codes. Watches and renewals outlast outages with it.
+/// Repeats `work` for as long as it fails with one of these codes. Watches outlast outages with it.
 func persisting<Result>(
     through codes: Set<SwiftwaterError.Code> = [.unavailable, .resourceExhausted], _ work: () async throws -> Result
 ) async throws -> Result {
@@ -77,5 +88,5 @@ func persisting<Result>(
     }
 }
 
-func pauseBeforeRepeat() async throws { try await Task.sleep(for: .milliseconds(Int.random(in: 100...300))) }
+func pauseBeforeRepeat() async throws { try await pause(until: .now + .milliseconds(Int.random(in: 100...300))) }
 #endif

@@ -10,15 +10,24 @@ final class Session: Sendable {
         var oldest: UInt64 = 1
         /// The sequences above `oldest` that have ended.
         var ended: Set<UInt64> = []
+        /// When the last successful write began.
+        var lastUse = Instant.now
     }
+
+    /// The cluster ends a session after 30 minutes without a write. If the first attempt in an expired session got no response, the
+    /// write's outcome would be unknown.
+    private static let longestIdleTime = Duration.seconds(20 * 60)
 
     private let id: UInt64
     private let window = Mutex(Window())
-    /// Limits `next - oldest`: the cluster remembers only the newest 256 sequences. It stays well below that, so that a burst
-    /// waits here and not in the connection, where attempts time out.
-    private let room = Permits(64)
+    /// Limits `next - oldest`: the cluster remembers only the newest 256 sequences.
+    private let room = Permits(128)
 
     init(id: UInt64) { self.id = id }
+
+    func mayHaveExpired(at now: Instant) -> Bool { window.withLock { $0.lastUse } + Self.longestIdleTime < now }
+
+    func noteUse(at instant: Instant) { window.withLock { $0.lastUse = instant } }
 
     func begin(until deadline: Instant) async throws -> ProtoRequestId {
         try await room.acquire(until: deadline)
@@ -35,7 +44,7 @@ final class Session: Sendable {
     func end(_ request: ProtoRequestId) {
         let freed = window.withLock { window in
             let before = window.oldest
-            window.ended.insert(request.sequence)
+            if request.sequence == window.oldest { window.oldest += 1 } else { window.ended.insert(request.sequence) }
             while window.ended.remove(window.oldest) != nil { window.oldest += 1 }
             return window.oldest - before
         }

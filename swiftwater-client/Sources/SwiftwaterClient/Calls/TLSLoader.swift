@@ -36,10 +36,11 @@ final class TLSLoader: Sendable {
         }
     }
 
-    private static func load(caFile: String, identity: (certificateFile: String, keyFile: String)?) throws -> Security {
-        let roots = TLSConfig.TrustRootsSource.certificates([.bytes(try read(caFile, setting: "caFile"), format: .pem)])
+    private static func load(caFile: String?, identity: (certificateFile: String, keyFile: String)?) throws -> Security {
+        let roots: TLSConfig.TrustRootsSource =
+            try caFile.map { .certificates([.bytes(try read($0, setting: "caFile"), format: .pem)]) } ?? .systemDefault
         let anonymous = Security.tls { $0.trustRoots = roots }
-        try verify(anonymous, problem: "caFile '\(caFile)' has no PEM certificate; name the authority's ca.crt")
+        if let caFile { try verify(anonymous, problem: "caFile '\(caFile)' has no PEM certificate; name the authority's ca.crt") }
         guard let (certificateFile, keyFile) = identity else { return anonymous }
         let certificate = try read(certificateFile, setting: "certificateFile")
         let key = try read(keyFile, setting: "keyFile")
@@ -63,7 +64,8 @@ final class TLSLoader: Sendable {
         guard let content = FileManager.default.contents(atPath: path) else {
             throw SwiftwaterError(.invalidArgument, "cannot read \(setting) '\(path)'; check the path and its permissions")
         }
-        return Array(content)
+        let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
+        return Array(content.trimmingPrefix(byteOrderMark))
     }
 
     /// gRPC parses the settings when it makes a transport. This one never runs, so it connects nowhere.

@@ -15,12 +15,29 @@ private struct MetadataInjector: Injector {
 }
 #endif
 
+/// The span of a call, if it is traced.
+struct CallSpan {
+    #if Tracing
+    var span: (any Span)?
+    #endif
+
+    /// The last attempt's member stays in the span.
+    func name(_ member: Member) {
+        #if Tracing
+        span?.attributes["server.address"] = member.host
+        span?.attributes["server.port"] = member.port
+        #endif
+    }
+}
+
 /// Logs, metrics and spans, as far as their traits are enabled.
-struct Telemetry {
-    let options: Swiftwater.Options
+final class Telemetry: Sendable {
+    private let options: Swiftwater.Options
+
+    init(options: Swiftwater.Options) { self.options = options }
 
     /// Records one call, with all its attempts.
-    func measure<Result>(_ method: MethodDescriptor, _ call: () async throws -> Result) async throws -> Result {
+    func measure<Result>(_ method: MethodDescriptor, _ call: (CallSpan) async throws -> Result) async throws -> Result {
         #if Metrics
         let start = Instant.now
         var code = "ok"
@@ -39,27 +56,29 @@ struct Telemetry {
         #endif
     }
 
-    private func trace<Result>(_ method: MethodDescriptor, _ call: () async throws -> Result) async throws -> Result {
+    private func trace<Result>(_ method: MethodDescriptor, _ call: (CallSpan) async throws -> Result) async throws -> Result {
         #if Tracing
-        try await withSpan(method.fullyQualifiedMethod, ofKind: .client) { span in
-            span.attributes["db.system.name"] = "swiftwater"
-            span.attributes["db.operation.name"] = method.method
-            return try await call()
+        let tracer = InstrumentationSystem.tracer
+        if type(of: tracer) != NoOpTracer.self {
+            return try await withSpan(method.fullyQualifiedMethod, ofKind: .client) { span in
+                span.attributes["db.system.name"] = "swiftwater"
+                span.attributes["db.operation.name"] = method.method
+                return try await call(CallSpan(span: span))
+            }
         }
-        #else
-        try await call()
         #endif
+        return try await call(CallSpan())
     }
 
     /// The metadata with which a member continues the current trace.
     var traceContext: Metadata {
-        #if Tracing
         var metadata = Metadata()
-        InstrumentationSystem.instrument.inject(.current ?? .topLevel, into: &metadata, using: MetadataInjector())
-        return metadata
-        #else
-        [:]
+        #if Tracing
+        if let context = ServiceContext.current {
+            InstrumentationSystem.instrument.inject(context, into: &metadata, using: MetadataInjector())
+        }
         #endif
+        return metadata
     }
 
     func failed(_ member: Member, reason: String) {
@@ -71,6 +90,7 @@ struct Telemetry {
     }
 
     func answered(_ member: Member) {
+        member.hasAnswered.store(true, ordering: .relaxed)
         guard member.isFailing.exchange(false, ordering: .relaxed) else { return }
         #if Logging
         options.logger.info("a member answers again", metadata: ["endpoint": "\(member.endpoint)"])

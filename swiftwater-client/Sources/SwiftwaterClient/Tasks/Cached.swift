@@ -1,7 +1,7 @@
 #if NIO
 import Synchronization
 
-/// A value that one task fetches while the others wait: the session, or the token.
+/// A value that one task fetches while the others wait: a session, a token, or a transaction's revision.
 final class Cached<Content: Sendable>: Sendable {
     private let content = Mutex<Content?>(nil)
     private let turn = Permits(1)

@@ -1,8 +1,6 @@
 #if NIO
 import Synchronization
 
-typealias Instant = ContinuousClock.Instant
-
 /// A supervisor that throws when its deadline passes.
 final class Watchdog: Sendable {
     private let deadline: Mutex<Instant?>
@@ -13,9 +11,7 @@ final class Watchdog: Sendable {
         self.error = error
     }
 
-    var hasExpired: Bool { deadline.withLock { Self.hasPassed($0) } }
-
-    func check() throws { if hasExpired { throw error } }
+    private var hasExpired: Bool { deadline.withLock { Self.hasPassed($0) } }
 
     /// Nil suspends the watchdog. Throws if the deadline has passed, because `run` may have thrown already.
     func postpone(to instant: Instant?) throws {
@@ -28,7 +24,7 @@ final class Watchdog: Sendable {
     private static func hasPassed(_ deadline: Instant?) -> Bool { deadline.map { $0 <= .now } ?? false }
 
     func run() async throws {
-        while !hasExpired { try await Task.sleep(until: deadline.withLock { $0 } ?? .now + .seconds(1)) }
+        while !hasExpired { try await pause(until: deadline.withLock { $0 } ?? .now + .seconds(1)) }
         throw error
     }
 }

@@ -1,0 +1,1 @@
+../../../Examples/greeter/Tests/ReceptionTests/ReceptionTests.swift
