@@ -6,10 +6,10 @@ import { mock } from "node:test";
 
 // A test's setup may replace the timers before it loads the package.
 if (process.argv[2] === "earlyFakeTimers") mock.timers.enable();
-const { Client, DecodeError, LockLost, txn } = await import("swiftwater");
+const { Client, InvalidValue, LockLost, txn } = await import("swiftwater");
 const db = new Client();
 const numbers = (count) => Array.from({ length: count }, (_, number) => number);
-const namesKey = (key) => (error) => error instanceof DecodeError && error.key === key && error.message.includes(key);
+const namesKey = (key) => (error) => error instanceof InvalidValue && error.key === key && error.message.includes(key);
 
 const cases = {
   async undecodable() {
@@ -93,7 +93,8 @@ const cases = {
     assert.deepEqual([sums.sort(), await db.get("overlap/n")], [[1, 2, 3], "3"]);
     // Both reads end with one response, and the forgotten branch takes longer to reach its write.
     async function forgetful(tx) {
-      await tx.get("overlap/n");
+      // After calls that overlap, the client gathers all calls of a turn.
+      await tx.getMany(numbers(4).map(String));
       const [debit, credit] = [tx.get("overlap/a"), tx.get("overlap/b")];
       numbers(20)
         .reduce((chain) => chain.then(() => {}), credit)

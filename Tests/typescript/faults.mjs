@@ -107,7 +107,7 @@ const cases = {
   async failedLocalRead() {
     await db.transact([txn.set("local/a", "old"), txn.set("local/b", "old")]);
     const paths = [];
-    const client = new Client(await proxy((path) => (paths.push(path) === 2 ? [503, {}] : undefined)));
+    const client = new Client(await proxy((path) => (paths.push(path) === 2 ? [429, {}] : undefined)));
     const values = await client.atomically(async (tx) => {
       const first = await tx.get("local/a");
       await db.set("local/b", "new");

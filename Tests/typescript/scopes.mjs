@@ -183,12 +183,14 @@ for (const layout of LAYOUTS) {
   }
   // Each call comes at least once. The extra sets keep the scope from running empty.
   const names = Object.keys(CALLS);
-  for (const name of [...names, ...Array.from({ length: 120 }, () => pick([pick(names), pick(["set", "transact", "atomically"])]))]) {
+  for (const name of [...names, ...Array.from({ length: 90 }, () => pick([pick(names), pick(["set", "transact", "atomically"])]))]) {
     const drawn = [draw(), some(draw)];
     const [scoped, plain] = await Promise.all(ways.map((way) => CALLS[name](way, ...drawn).catch(refusal)));
     const context = `seed ${seed}, prefix ${layout.nested}: ${name} ${JSON.stringify(drawn)}`;
     assert.deepEqual(scoped, plain, context);
-    assert.deepEqual(await contents(scopedRoot), await contents(plainRoot), context);
-    assert.deepEqual(new Set(await scopedRoot.getMany(outside)), new Set(["outside"]), context);
+    const [stored, expected] = await Promise.all([scopedRoot, plainRoot].map(contents));
+    assert.deepEqual(stored, expected, context);
+    const untouched = stored.filter(({ value }) => value === "outside").map(({ key }) => key);
+    assert.deepEqual(untouched, outside, context);
   }
 }

@@ -27,11 +27,37 @@ export function bootTime(): number {
   return bootOffset() + now();
 }
 
+/** Cancelling one of Node's timers is costly, so waits that end in the same millisecond, as in a burst, share one. */
+type Timer = { fired: Promise<unknown>; controller: AbortController; users: number };
+
+const timers = new Map<string, Timer>();
+
+function startTimer(id: string, delay: number, ref: boolean): Timer {
+  const controller = new AbortController();
+  const fired = wait.call(scheduler, delay, { signal: controller.signal, ref }).then(
+    () => timers.delete(id),
+    () => {},
+  );
+  const timer = { fired, controller, users: 0 };
+  timers.set(id, timer);
+  return timer;
+}
+
 /** Runs `action` later, and returns a function that cancels it. With `ref`, the timer keeps the process alive. */
 export function after(delay: number, action: () => void, ref = true): () => void {
-  const controller = new AbortController();
-  wait.call(scheduler, Math.max(0, Math.min(delay, LONGEST_DELAY)), { signal: controller.signal, ref }).then(action, () => {});
-  return () => controller.abort("cancelled");
+  const bounded = Math.max(0, Math.min(delay, LONGEST_DELAY));
+  const id = `${Math.ceil(now() + bounded)} ${ref}`;
+  const timer = timers.get(id) ?? startTimer(id, bounded, ref);
+  let isCancelled = false;
+  timer.users++;
+  void timer.fired.then(() => isCancelled || action());
+  return () => {
+    if (isCancelled) return;
+    isCancelled = true;
+    if (--timer.users > 0 || timers.get(id) !== timer) return;
+    timers.delete(id);
+    timer.controller.abort("cancelled");
+  };
 }
 
 /** Resolves at the end of this turn of the event loop. */

@@ -23,7 +23,7 @@ export class Refused extends SwiftwaterError {
 }
 
 /** A stored value does not have the format of the scope that read it. `key` is relative to that scope. */
-export class DecodeError extends SwiftwaterError {
+export class InvalidValue extends SwiftwaterError {
   constructor(
     message: string,
     readonly key: string,

@@ -8,6 +8,7 @@ import { type ErrorBody, Failure, type Retry } from "./retry.js";
 import { onAbort } from "./waiting.js";
 
 const GATHER = "/v1/kv/gather";
+const NAMES = new Map(["get", "strlen", "set", "append", "increment", "transact"].map((name) => [`/v1/kv/${name}`, name]));
 // Calls share a request only within a lane: that of the writes, or of one consistency. A response waits for its slowest call.
 const WRITES = "WRITES";
 // With larger batches, the client and the member would take turns instead of working at the same time.
@@ -29,10 +30,8 @@ interface Call {
   reject: (error: unknown) => void;
 }
 
-const nameOf = (path: string) => path.slice("/v1/kv/".length);
-
 function encodeCall({ path, body, limits: { traceparent } }: Call): string {
-  return `{"${nameOf(path)}":${body}${traceparent ? `,"traceparent":"${traceparent}"` : ""}}`;
+  return `{"${NAMES.get(path)}":${body}${traceparent ? `,"traceparent":"${traceparent}"` : ""}}`;
 }
 
 /** The signal may depend on a lease whose timer is late, also through `AbortSignal.any`. */
@@ -166,7 +165,7 @@ export class Gatherer {
     let unserved = 0;
     for (const [place, call] of calls.entries()) {
       const result = results[place];
-      const response = result?.[nameOf(call.path)];
+      const response = result?.[NAMES.get(call.path) as string];
       if (response) call.resolve(response);
       else if (result?.error) call.reject(Failure.ofError(batch.connection.address, result.error));
       else {

@@ -91,13 +91,12 @@ export class Lease {
    * Returns whether a member has confirmed the end of the lease.
    */
   async release(first?: (deadline: number) => Promise<boolean>): Promise<boolean> {
-    const isClosing = this.#transport.closing.aborted;
     const retry = new Retry(now() + Math.min(this.#ttl, this.#transport.timeout));
     this.#release ??= this.#revoke(retry, first).then(
       () => true,
       (error: Error) => {
-        const isExpected = isClosing || this.#transport.closing.aborted;
-        if (!isExpected) this.#transport.warn(`could not revoke lease ${this.id}, which expires by itself: ${error.message}`);
+        const isClosing = this.#transport.closing.aborted;
+        if (!isClosing) this.#transport.warn(`could not revoke lease ${this.id}, which expires by itself: ${error.message}`);
         return false;
       },
     );

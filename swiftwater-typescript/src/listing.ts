@@ -6,6 +6,7 @@ import type { Transport } from "./transport.js";
 import { type Data, type Entry, encodeBytes, encodeKeys, type TextKeys, type Value, type WireBytes, type WireEntry } from "./values.js";
 import { backoff, type CallOptions, sleep } from "./waiting.js";
 
+const RANGE = "/v1/kv/range";
 const PAGE = 10_000;
 
 export interface ReadOptions extends CallOptions {
@@ -47,11 +48,11 @@ export function readRetry(transport: Transport, options: ReadOptions & Pinned): 
   return retry;
 }
 
-/** Calls `get`, `strlen` or `range`. */
-export function read<T>(transport: Transport, name: string, request: object, options: ReadOptions & Pinned): Promise<T> {
+/** Completes the request from the options, and sends it. */
+export function read<T>(transport: Transport, path: string, request: object, options: ReadOptions & Pinned): Promise<T> {
   const retry = readRetry(transport, options);
-  retry.mayGather = name !== "range";
-  return transport.read(`/v1/kv/${name}`, { ...request, at_revision: options.at, consistency: retry.consistency }, retry);
+  retry.mayGather = path !== RANGE;
+  return transport.read(path, Object.assign(request, { at_revision: options.at, consistency: retry.consistency }), retry);
 }
 
 /** Reads all pages at the first one's revision. Starts again if that revision is compacted, or the store replaced, meanwhile. */
@@ -63,7 +64,7 @@ export async function list(transport: Transport, keys: TextKeys, options: RangeO
   async function readPage(count: number, after: WireBytes | undefined, at: number | undefined): Promise<WirePage> {
     const retry = readRetry(transport, options);
     const fields = { start_after: after, limit: Math.min(PAGE, limit - count), at_revision: at, consistency: retry.consistency };
-    const page = await transport.read<WirePage>("/v1/kv/range", { ...request, ...fields }, retry);
+    const page = await transport.read<WirePage>(RANGE, { ...request, ...fields }, retry);
     connection = retry.answeredOn;
     return page;
   }

@@ -1,4 +1,4 @@
-import { DecodeError } from "./errors.js";
+import { InvalidValue } from "./errors.js";
 import { ANY, type Format } from "./formats.js";
 import type { Data, Entry, TextKeys, Value, WireBytes, WireEntry, WireValue } from "./values.js";
 import { asText, bounds, bytes, decodeKey, toWire } from "./values.js";
@@ -41,12 +41,12 @@ export class Namespace<V = Value> {
     return this.format.encode(value);
   }
 
-  /** `key` is relative. Throws `DecodeError`. */
+  /** `key` is relative. Throws `InvalidValue`. */
   decode(key: Data, value: WireValue | undefined): V | undefined {
     try {
       return value && (this.format.decode(value) as V);
     } catch (error) {
-      throw new DecodeError(`cannot decode the value of "${this.key(key)}": ${(error as Error).message}`, asText(key));
+      throw new InvalidValue(`cannot decode the value of "${this.key(key)}": ${(error as Error).message}`, asText(key));
     }
   }
 

@@ -25,9 +25,9 @@ export class Snapshot {
 
   async get(key: string): Promise<WireEntry | undefined> {
     const [entry] = await this.#read(only(key), {}, async (options) => {
-      const request = { key: encodeBytes(key) };
-      const response = await read<Omit<WireEntry, "key">>(this.transport, "get", request, options);
-      return response.revision ? [{ ...request, ...response }] : [];
+      const stored = encodeBytes(key);
+      const response = await read<Omit<WireEntry, "key">>(this.transport, "/v1/kv/get", { key: stored }, options);
+      return response.revision ? [{ ...response, key: stored }] : [];
     });
     return entry;
   }

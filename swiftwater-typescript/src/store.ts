@@ -34,7 +34,7 @@ export class Store<V> {
   /** The value, or undefined for a missing key. */
   async get(key: Data, ...rest: Last<ReadOptions>): Promise<V | undefined> {
     const options = optionsOf("get", rest, ...READ);
-    return this.#space.decode(key, (await read<Answer>(this.#transport, "get", { key: this.#key(key) }, options)).value);
+    return this.#space.decode(key, (await read<Answer>(this.#transport, "/v1/kv/get", { key: this.#key(key) }, options)).value);
   }
 
   /** The values of these keys at one revision, in the same order. */
@@ -57,13 +57,13 @@ export class Store<V> {
   async exists(key: Data, ...rest: Last<ReadOptions>): Promise<boolean> {
     const options = optionsOf("exists", rest, ...READ);
     const request = { key: this.#key(key), without_value: true };
-    return request.key !== "" && (await read<Answer>(this.#transport, "get", request, options)).revision > 0;
+    return request.key !== "" && (await read<Answer>(this.#transport, "/v1/kv/get", request, options)).revision > 0;
   }
 
   /** The number of bytes or items; 0 for a missing key. */
   async length(key: Data, ...rest: Last<ReadOptions>): Promise<number> {
     const options = optionsOf("length", rest, ...READ);
-    return (await read<Answer>(this.#transport, "strlen", { key: this.#key(key) }, options)).length;
+    return (await read<Answer>(this.#transport, "/v1/kv/strlen", { key: this.#key(key) }, options)).length;
   }
 
   /** Stores a value, and returns the revision. The client itself takes text, bytes or a list of strings. */
@@ -132,7 +132,7 @@ export class Store<V> {
   async count(keys: Keys = "", ...rest: Last<ReadOptions>): Promise<number> {
     const options = optionsOf("count", rest, ...READ);
     const request = { ...encodeKeys(this.#space.keys(textKeys(keys))), count_only: true };
-    return (await read<Answer>(this.#transport, "range", request, options)).count;
+    return (await read<Answer>(this.#transport, "/v1/kv/range", request, options)).count;
   }
 
   /** Deletes the keys in one revision, and returns their number. It throws `TypeError` for an empty prefix or bound. */

@@ -2,7 +2,7 @@
 
 import { CALL, type Last, optionsOf } from "./arguments.js";
 import { now } from "./clock.js";
-import { Compacted, DecodeError, Refused, SwiftwaterError, Unavailable } from "./errors.js";
+import { Compacted, InvalidValue, Refused, SwiftwaterError, Unavailable } from "./errors.js";
 import { list } from "./listing.js";
 import type { Namespace } from "./namespace.js";
 import type { Retry } from "./retry.js";
@@ -18,7 +18,7 @@ export interface ViewOptions<V = Value> extends CallOptions {
 
 /**
  * The keys under a prefix, always as of one revision. It keeps the process alive until it is closed. Reading a value that does not have the
- * scope's format throws `DecodeError`.
+ * scope's format throws `InvalidValue`.
  */
 export interface View<V = Value> extends ReadonlyMap<string, V> {
   /** The revision of the latest listing or change. */
@@ -92,9 +92,9 @@ function refuseChange(): never {
   throw new TypeError("a view is read-only: write through the client");
 }
 
-/** The map holds a `DecodeError` in the place of a value that did not decode. */
+/** The map holds an `InvalidValue` in the place of a value that did not decode. */
 function unwrap<V>(value: V): V {
-  if (value instanceof DecodeError) throw value;
+  if (value instanceof InvalidValue) throw value;
   return value;
 }
 

@@ -12,7 +12,7 @@ const LONGEST_KEY = 4 << 10;
 /** The effect of one revision on one key. */
 export interface Change<V = Value> {
   key: string;
-  /** Undefined after a deletion. Reading it throws `DecodeError` if it does not have the scope's format. */
+  /** Undefined after a deletion. Reading it throws `InvalidValue` if it does not have the scope's format. */
   value: V | undefined;
   revision: number;
   /** The revision that created the key; 0 after a deletion. */
