@@ -332,3 +332,26 @@ def test_closing_lets_writes_finish_that_have_not_started(shared):
         assert sorted(await writes) == [*range(1, 301)]
 
     run(shared, body)
+
+
+def test_a_client_that_was_closed_before_its_first_call_says_so(shared):
+    async def body(db):
+        await db.close()
+        with pytest.raises(sw.Error, match="closed"):
+            await db.get("k")
+
+    run(shared, body)
+
+
+def test_a_range_keeps_its_deadline_after_all_other_tasks_are_cancelled(cluster):
+    async def body(db):
+        await db.range()
+        await db.get("k")
+        for task in asyncio.all_tasks() - {asyncio.current_task()}:
+            task.cancel()
+        await asyncio.sleep(0)
+        cluster[0].pause()
+        with pytest.raises(sw.Unavailable):
+            await asyncio.wait_for(db.range(timeout=0.1), 10)
+
+    run(cluster, body)

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import httpx
 import pytest
 import python_package
+from client_relay import Relay
 from expect import eventually
 from manual_pages import blocks, page
 from rig import PATIENCE, ROOT, free_address
@@ -143,6 +144,25 @@ def test_a_signal_handler_may_close_the_client_during_a_call(cluster):
         except swiftwater.Error as error:
             print(error)
     """) == ["the client is closed"]
+
+
+def test_calls_that_an_alarm_interrupts_leave_a_silent_member(shared):
+    relay = Relay(shared[0])
+    relay.is_silent = True
+    assert output(shared, f"""
+        import contextlib, signal, swiftwater
+        def give_up(*_):
+            raise TimeoutError
+        db = swiftwater.Client(["{relay.endpoint}", "{shared[0].endpoint}"])
+        signal.signal(signal.SIGALRM, give_up)
+        for _ in range(10):
+            with contextlib.suppress(TimeoutError):
+                signal.alarm(1)
+                db.get("k")
+                signal.alarm(0)
+                print("served")
+                break
+    """) == ["served"]
 
 
 @pytest.mark.cluster(failover=True)

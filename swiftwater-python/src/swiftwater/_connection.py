@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import math
 import threading
 from contextlib import suppress
@@ -148,6 +149,14 @@ class Watchdog:
             self._streams.discard(stream)
 
     async def _run(self) -> None:
+        try:
+            await self._review()
+        except asyncio.CancelledError:
+            # A program that shuts down may cancel all tasks, and then make more calls.
+            self._is_running = False
+            raise
+
+    async def _review(self) -> None:
         while True:
             due = monotonic() + 0.1 + len(self._streams) / 20_000
             is_closed = await self._closed.wait_until(due)

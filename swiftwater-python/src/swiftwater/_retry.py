@@ -48,7 +48,7 @@ class Retry:
         self.is_in_doubt = False
         # When the earliest attempt that may have been applied was sent.
         self.sent_at = 0.0
-        # The call cannot work while any member is too old for it, so one such member ends it.
+        # The call cannot work while any member is too old for it, so such a refusal also holds for the earlier attempts.
         self.needs_every_member = False
         self._kind = kind
         self._failures = 0
@@ -68,10 +68,10 @@ class Retry:
             self._reasons[endpoint] = message
         self._failures += 1
         pause = random.uniform(0.005, 0.01) * 2 ** min(self._failures // members, 5)
+        if self.needs_every_member and (code == "UNIMPLEMENTED" or reason == "notFinalized"):
+            self.is_in_doubt = False
+            raise Refused(message, code, reason) from None
         if code == "UNIMPLEMENTED":
-            if self.needs_every_member:
-                self.is_in_doubt = False
-                raise Refused(message, code) from None
             self._too_old.add((endpoint, address))
             if len(self._too_old) >= members:
                 raise Refused(self._describe("no endpoint knows this call"), code) from None

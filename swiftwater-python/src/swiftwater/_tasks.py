@@ -90,7 +90,7 @@ class Tasks:
         self._calls: weakref.WeakSet[Any] = weakref.WeakSet()
         # A call may have been cancelled, or have been left open, since the last drain.
         self._needs_drain = False
-        self._shutdown = self._drain_at_shutdown()
+        self._shutdown: AsyncGenerator[None, None] | None = None
 
     def signal(self) -> TaskSignal:
         return TaskSignal(self.timer)
@@ -104,6 +104,7 @@ class Tasks:
             self._process = os.getpid()
             # Starting a thread blocks the loop, which is better done now than in the middle of a burst.
             self.timer.start()
+            self._shutdown = self._drain_at_shutdown()
             with suppress(StopIteration):
                 self._shutdown.asend(None).__await__().send(None)
 
@@ -169,9 +170,10 @@ class Tasks:
         deadline = monotonic() + 0.5
         for task in self._tasks - {asyncio.current_task()}:
             await self._wait_for(task, deadline)
-        # The loop may be running this generator already.
-        with suppress(RuntimeError):
-            await self._shutdown.aclose()
+        if self._shutdown:
+            # The loop may be running this generator already.
+            with suppress(RuntimeError):
+                await self._shutdown.aclose()
         self.timer.close()
 
     async def call(self, method: Any, request: Any, timeout: float, metadata: Any) -> Any:

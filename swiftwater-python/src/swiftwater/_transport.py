@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import math
 import threading
 from collections.abc import Awaitable, Callable
@@ -170,9 +169,9 @@ class Transport:
                 except CLOSED_CHANNEL:
                     self.check_usable()
                     raise
-                except (asyncio.CancelledError, KeyboardInterrupt):
-                    # With short deadlines, no single call waits long enough to find that its member is frozen.
-                    if connection and connection.count_silence(sent_at) >= ATTEMPT_SECONDS:
+                except BaseException as error:
+                    # The caller gave up. With short deadlines, no single call waits long enough to find that its member is frozen.
+                    if connection and not isinstance(error, Error) and connection.count_silence(sent_at) >= ATTEMPT_SECONDS:
                         self.leave(endpoint.name, connection)
                     raise
         except Error as error:
