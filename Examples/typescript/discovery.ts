@@ -1,4 +1,5 @@
 // Service discovery: registers this instance, and prints its peers whenever they change. Usage: node discovery.ts NAME ADDRESS
+// Before Node 22.18, compile it with tsc first.
 import { Client, type View } from "swiftwater";
 
 const [name, address = ""] = process.argv.slice(2);
