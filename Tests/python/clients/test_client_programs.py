@@ -115,8 +115,12 @@ def test_a_transaction_does_not_commit_while_one_of_its_reads_is_running(me, clu
     relay = Relay(cluster[0]).lose_responses_to("unanswered")
     steps = [{"op": "get", "key": me.name}, {"op": "set", "key": me.name, "value": "half"},
              {"op": "get", "key": "unanswered", "detached": True}]
-    me.connect(relay, timeout=3).start("atomically", steps=steps).fails("Error", "Refused", "Unavailable")
-    assert db.get(me.name) is None
+    client = me.connect(relay)
+    # This opens the session, so a commit would need no response before it is sent.
+    client.call("atomically", steps=steps[:2])
+    db.delete(me.name)
+    client.start("atomically", steps=steps, timeout=3).fails("Error", "Refused", "Unavailable")
+    assert db.get(me.name) is None and any(b"unanswered" in sent for sent in relay.sent)
 
 
 @scenario(rule="Independence", **NO_PROGRAM)
@@ -157,18 +161,21 @@ def test_a_watch_that_continues_a_listing_ends_if_the_store_was_replaced_in_betw
 @scenario(rule="Cleanup", **NO_PROGRAM)
 def test_closing_lets_a_write_finish_and_leaves_nothing_that_keeps_the_program_running(me, cluster, db):
     relay = Relay(cluster[0])
-    client = me.connect(relay)
+    client, writer = me.connect(), me.connect(relay)
     client.hold(me.name, ttl=FOREVER)
     client.start("register", key=f"{me.name}/here", value="", ttl=FOREVER).until(event="registered")
     client.start("view", prefix=f"{me.name}/").until(event="view")
     client.watch(f"{me.name}/").until(event="change")
-    relay.delay = 0.1
-    write = client.start("increment", key=f"count-{me.name}")
-    eventually(lambda: db.get(f"count-{me.name}"), "the write is applied")
-    client.call("close")
-    assert write.result() == 1
-    client.process.child.stdin.close()
-    assert (client.process.wait_for_exit(), client.process.log()) == (0, "")
+    # With nothing else to end, only the write can delay `close`.
+    writer.call("increment", key=f"count-{me.name}")
+    relay.delay = 0.15
+    write = writer.start("increment", key=f"count-{me.name}")
+    eventually(lambda: db.get(f"count-{me.name}") == b"2", "the write is applied")
+    for each in writer, client:
+        each.call("close")
+        each.process.child.stdin.close()
+        assert (each.process.wait_for_exit(), each.process.log()) == (0, "")
+    assert write.result() == 2
     assert db.count(f"{me.name}/") == 0
 
 
@@ -257,9 +264,9 @@ def test_a_release_does_not_wait_behind_the_other_writes_of_its_client(me, clust
     db, client = cluster.enter_context(sw.Client(member.endpoint)), me.connect(member)
     holder = client.hold("door")
     cluster.cli("user", "limit", "127.0.0.1", "--requests", "20", at=[member])
-    client.start("burst", calls=[{"op": "increment", "key": "imported"}], times=600)
-    eventually(lambda: member.status().revision > holder.token, "the import has begun")
+    client.start("burst", calls=[{"op": "set", "key": "imported", "value": ""}], times=1000)
+    eventually(lambda: member.status().revision > holder.token + 25, "the import waits for its rate")
     holder.release()
-    assert member.status().revision < holder.token + 200
+    assert member.status().revision < holder.token + 250
     client.process.kill()
     wait_for_queue(db, "door", 0)
