@@ -1,9 +1,11 @@
 """The Python package on a healthy cluster."""
 
 import contextvars
+import dataclasses
 import gc
 import inspect
 import itertools
+import pickle
 import subprocess
 import sys
 import threading
@@ -41,6 +43,14 @@ def test_a_value_comes_back_as_it_was_stored(db, value):
     assert db.entry("ключ") == sw.Entry("ключ".encode(), value, revision, revision, 1, 0)
     assert (db.get("ключ"), db.length("ключ"), db.delete("ключ")) == (value, len(value), value)
     assert (db.get("ключ"), db.entry("ключ"), db.delete("ключ"), db.get("ключ", at=revision)) == (None, None, None, value)
+
+
+def test_an_entry_of_a_range_is_immutable_and_can_be_hashed_and_pickled(db):
+    db.set("k", "v")
+    [entry] = db.range()
+    assert {entry} == {db.entry("k"), pickle.loads(pickle.dumps(entry)), dataclasses.replace(entry)}
+    with pytest.raises(dataclasses.FrozenInstanceError):
+        entry.value = b"other"
 
 
 def test_ranges_span_many_messages(db):

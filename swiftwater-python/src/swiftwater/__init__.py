@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 else:
     # pytest imports this package for its plugin, before a project's conftest.py can configure grpcio and protobuf.
     def __getattr__(name):
-        if name in ("aio", "txn"):
+        if name in ("aio", "txn", "v1"):
             return importlib.import_module(f".{name}", __name__)
         if name in __all__:
             for module in "_errors", "_values", "_formats", "_blocking", "_admin":

@@ -7,7 +7,7 @@ from typing import Any, Generic, TypeVar, cast
 
 from ._errors import InvalidValue
 from ._formats import STORED, Format
-from ._values import Change, Data, Entry, InvalidChange, K, Listing, V, Value, W, decode, prefix_end, select, to_key
+from ._values import Change, Data, Entry, EntryFields, InvalidChange, K, Listing, V, Value, W, decode, prefix_end, select, to_key
 from .v1 import kv_pb2 as kv
 
 M = TypeVar("M")
@@ -63,18 +63,29 @@ class Space(Generic[K, V, W]):
         """None for a missing key."""
         return self.convert(key, decode(found)) if found.WhichOneof("kind") else None
 
-    def entry(self, key: bytes, found: kv.KeyValue | kv.GetResponse) -> Entry[K, V]:
+    def entry(self, key: bytes, found: kv.GetResponse) -> Entry[K, V]:
         return Entry(self.relative(key), self.convert(key, decode(found.value)), found.revision, found.created, found.version, found.lease)
 
     def entries(self, found: Iterable[kv.KeyValue], keys_only: bool = False) -> list[Entry[K, V]]:
-        if keys_only:
-            return [Entry(self.relative(each.key), self.values._absent, each.revision, each.created, each.version, each.lease)
-                    for each in found]
-        if self is ROOT:
-            unchanged: list[Any] = [
-                Entry(each.key, decode(each.value), each.revision, each.created, each.version, each.lease) for each in found]
-            return unchanged
-        return [self.entry(each.key, each) for each in found]
+        """Most of a large range's time goes into this loop, so it avoids calls, and the slow initializer of a frozen class."""
+        entries = []
+        is_root = self is ROOT
+        for each in found:
+            key = each.key
+            entry: Any = EntryFields()
+            entry.key = key if is_root else self.relative(key)
+            if keys_only:
+                entry.value = self.values._absent
+            else:
+                stored = each.value.data or decode(each.value)
+                entry.value = stored if is_root else self.convert(key, stored)
+            entry.revision = each.revision
+            entry.created = each.created
+            entry.version = each.version
+            entry.lease = each.lease
+            entry.__class__ = Entry
+            entries.append(entry)
+        return entries
 
     def listing(self, pages: list[kv.RangeResponse], keys_only: bool = False) -> Listing[K, V]:
         listing: Listing[K, V] = Listing()

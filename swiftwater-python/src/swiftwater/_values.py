@@ -31,9 +31,17 @@ else:
     W = TypeVar("W")
 
 
-@dataclass(frozen=True, init=False)
-class Entry(Generic[K, V]):
+class EntryFields:
+    """An `Entry` that can still be changed."""
+
+    __slots__ = ("key", "value", "revision", "created", "version", "lease")
+
+
+@dataclass(frozen=True)
+class Entry(EntryFields, Generic[K, V]):
     """A key with its value, the revisions that last changed and created it, its number of writes, and its lease (0 for none)."""
+
+    __slots__ = ()
 
     key: K
     value: V = field(hash=False)
@@ -42,15 +50,9 @@ class Entry(Generic[K, V]):
     version: int
     lease: int
 
-    def __init__(self, key: K, value: V, revision: int, created: int, version: int, lease: int) -> None:
-        # The generated initializer of a frozen class takes three times as long.
-        fields = self.__dict__
-        fields["key"] = key
-        fields["value"] = value
-        fields["revision"] = revision
-        fields["created"] = created
-        fields["version"] = version
-        fields["lease"] = lease
+    def __reduce__(self) -> tuple[Any, ...]:
+        """By default, pickle and copy would assign to the slots."""
+        return Entry, (self.key, self.value, self.revision, self.created, self.version, self.lease)
 
 
 class Listing(list[Entry[K, V]]):
@@ -74,6 +76,7 @@ class Change(Generic[K, V]):
     previous: V | None = field(default=None, hash=False)
 
     def __init__(self, key: K, value: V | None, revision: int, previous: V | None = None) -> None:
+        # The generated initializer of a frozen class takes three times as long.
         fields = self.__dict__
         fields["key"] = key
         fields["value"] = value
@@ -120,7 +123,7 @@ def encode(value: NewValue) -> kv.Value:
 
 
 def decode(value: kv.Value) -> Value:
-    return value.data or (list(value.list.items) if value.HasField("list") else b"")
+    return list(value.list.items) if value.HasField("list") else value.data
 
 
 def select(prefix: Data | None, start: Data | None, end: Data | None, key: Data | None = None) -> dict[str, Any]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import math
 import threading
-from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
+from collections.abc import Callable, ItemsView, Iterable, Iterator, Mapping, ValuesView
 from operator import attrgetter
 from typing import Any, Generic, TypeVar, overload
 
@@ -122,8 +122,10 @@ class Mirror:
             self._listings_begun += 1
         pages = await self._transport.collect("KV/Range", kv.RangeRequest(prefix=self._prefix), self._transport.retry("read", timeout))
         listing = pages[0]
-        entries = itertools.chain.from_iterable(page.entries for page in pages)
-        values = {entry.key: decode(entry.value) for entry in (sorted(entries, key=attrgetter("created")) if self._is_queue else entries)}
+        entries: Iterable[kv.KeyValue] = itertools.chain.from_iterable(page.entries for page in pages)
+        if self._is_queue:
+            entries = sorted(entries, key=attrgetter("created"))
+        values = {entry.key: entry.value.data or decode(entry.value) for entry in entries}
         watch = watch_after(self._transport, listing, kv.WatchRequest(prefix=self._prefix))
         watch._quorum_check = kv.RangeRequest(prefix=self._prefix, limit=1, keys_only=True)
         with self.mutex:
