@@ -79,7 +79,8 @@ struct Random {
     }
 
     private mutating func keyLease() -> KeyLease {
-        bool() ? .granted(id: number() | 1) : .own(ttlMs: 1_000 + UInt64(below(1_000_000)))
+        let lease: KeyLease = bool() ? .granted(id: number() | 1) : .own(ttlMs: 1_000 + UInt64(below(1_000_000)))
+        return below(3) > 0 ? lease : .kept(ifMissing: bool() ? lease : nil)
     }
 
     mutating func condition() -> Condition {

@@ -29,8 +29,11 @@ func json(_ operation: KeyOperation) -> [String: Any] {
     case .ping: [:]
     case .get(let key), .strlen(let key), .delete(let key): ["key": json(key)]
     case .set(let key, let value): ["key": json(key), "value": json(value)]
-    case .setLeased(let key, let value, .granted(let id)): ["key": json(key), "value": json(value), "lease": json(id)]
-    case .setLeased(let key, let value, .own(let ttlMs)): ["key": json(key), "value": json(value), "ttl_ms": json(ttlMs)]
+    case .setLeased(let key, let value, let lease):
+        [
+            "key": json(key), "value": json(value), "lease": json(lease.grantedID ?? 0), "ttl_ms": json(lease.newTTLMs ?? 0),
+            "keep_lease": lease.isKept, "may_create": lease.isKept,
+        ]
     case .append(let key, let suffix): ["key": json(key), "suffix": json(suffix)]
     case .appendItem(let key, let item): ["key": json(key), "item": item.utf8String!]
     case .increment(let increment):

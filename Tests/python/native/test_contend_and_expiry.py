@@ -168,3 +168,12 @@ def test_a_transaction_reads_a_range(api):
     sets = [{"set": {"key": f"a/{name}", "value": {"data": name}}} for name in "xyz"]
     page = api("kv/transact", operations=[*sets, {"range": {"prefix": "a/", "start_after": "a/x", "limit": 1}}])["results"][3]["range"]
     assert ([(each["key"], each["value"]) for each in page["entries"]], page["count"], page["more"]) == ([("a/y", {"data": "y"})], 2, True)
+
+
+def test_json_takes_an_item_in_base_64_if_it_is_text(cluster):
+    api = Api(cluster, is_json=True)
+    api("kv/set", key="k", value={"list": [{"base64": "w6Q="}]})
+    assert api("kv/append", key="k", item={"base64": "/w=="})["code"] == "INVALID_ARGUMENT"
+    assert api("kv/set", key="k", value={"list": [{"base64": "/w=="}]})["code"] == "INVALID_ARGUMENT"
+    api("kv/append", key="k", item={"base64": "w7Y="})
+    assert api("kv/get", key="k")["value"] == {"list": ["ä", "ö"]}

@@ -19,8 +19,18 @@ extension Value: JSONReadable, JSONWritable {
     }
 }
 
+/// An item of a list. Base 64 can carry any text, also one with more combining marks than a JSON string may have.
+private struct JSONItem: JSONReadable {
+    var bytes: Bytes
+
+    init(json: JSONText) throws {
+        bytes = try Bytes(json: json)
+        guard bytes.isValidUTF8 else { throw BadRequest(value: ": an item must be valid UTF-8") }
+    }
+}
+
 extension ItemList: JSONReadable, JSONWritable {
-    init(json: JSONText) throws { self.init(try json.items { Bytes(utf8: try String(json: $0)) }) }
+    init(json: JSONText) throws { self.init(try json.items { try JSONItem(json: $0).bytes }) }
 
     /// Each item was checked to be UTF-8 when it came in.
     var json: JSONOutput { .list(self) }
@@ -106,7 +116,7 @@ extension Fields {
         if let suffix = try find("suffix", as: Bytes.self) {
             return .append(key: try key(), suffix: suffix)
         }
-        return .appendItem(key: try key(), item: Bytes(utf8: try get("item", as: String.self)))
+        return .appendItem(key: try key(), item: try get("item", as: JSONItem.self).bytes)
     }
 
     fileprivate func increment() throws -> Operation {
