@@ -59,7 +59,7 @@ extension WatchNews {
     public func fragments(_ limits: WatchLimits) -> [ArraySlice<KeyChange>] {
         var (fragments, first, bytes) = ([ArraySlice<KeyChange>](), 0, 0)
         for place in changes.indices {
-            bytes += changes[place].size
+            bytes += size(ofChange: place)
             guard bytes >= limits.fragmentBytes || place == changes.count - 1 else { continue }
             fragments.append(changes[first...place])
             (first, bytes) = (place + 1, 0)

@@ -111,7 +111,10 @@ public struct WatchNews: Sendable, Equatable {
 }
 
 extension WatchNews {
-    public var changeBytes: Int { changes.reduce(0) { $0 + $1.size } }
+    public var changeBytes: Int { changes.indices.reduce(0) { $0 + size(ofChange: $1) } }
+
+    /// A span lends its element, which an array would copy.
+    func size(ofChange place: Int) -> Int { changes.span[place].size }
 
     /// Tells one watcher that it has all its changes through `revision`.
     public init(progress revision: UInt64, of id: WatchID) { self.init(watchers: [id], revision: revision) }

@@ -144,16 +144,16 @@ struct WatcherGroup: Sendable {
         for number in matched {
             let fits = audiences.all.update(number) { audience in
                 let form = audience.form
-                var found = !form.wantsValues ? nil : form.wantsBefore ? withBefore : plain
-                if found == nil {
-                    found = keyspace.change(at: position, withBefore: form.wantsBefore)
-                    found.update { budget.complete(&$0, for: form, keyspace.rebuilds) }
-                    if form.wantsValues, form.wantsBefore { withBefore = found } else if form.wantsValues { plain = found }
+                var found = !form.wantsValues ? nil : form.wantsBefore ? withBefore.take() : plain.take()
+                if case nil = found { found = keyspace.change(at: position, withBefore: form.wantsBefore) }
+                guard var change = consume found else { return true }
+                budget.complete(&change, for: form, keyspace.rebuilds)
+                if form.wantsValues, matched.count > 1 {
+                    if form.wantsBefore { withBefore = change } else { plain = change }
                 }
-                guard let change = found else { return true }
                 let size = change.size
                 if audience.changes.isEmpty { touched.append(number) }
-                audience.changes.append(change)
+                audience.changes.append(consume change)
                 // A turn sends the news to this many watchers, so a crowd gets shorter messages.
                 budget.spend(bytes: size * (1 + min(audience.count, limits.messagesPerTurn) / 128))
                 encodedBytes += size
