@@ -45,6 +45,8 @@ def close_on_next_loop(key):
     async def start():
         await db.register(key, "", ttl=600)
         watches.extend([await db.watch(key) for _ in range(20)])
+        # The registration's background work begins.
+        await asyncio.sleep(0.3)
 
     async def use_another():
         watches.clear()
