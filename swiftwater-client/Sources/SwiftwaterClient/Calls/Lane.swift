@@ -27,6 +27,32 @@ final class Lane: Sendable {
         var streams = 0
         var calls = 0
         var isFlushDue = false
+        /// Limits the calls in flight. It shrinks when responses come late, as in a process that is short of processor time: otherwise
+        /// the client's own backlog would pass for a silent member.
+        var window = Lane.windows.lowerBound
+        var fastest: Duration?
+
+        var hasRoom: Bool { calls < window && streams < window / Lane.streamCost }
+
+        mutating func adapt(to flight: Flight) {
+            let elapsed = Instant.now - flight.start
+            let base = min(fastest ?? elapsed, elapsed)
+            fastest = base
+            let wanted = elapsed - base < flight.timeout / 16 ? window + flight.calls : window / 2
+            window = min(max(wanted, Lane.windows.lowerBound), Lane.windows.upperBound)
+        }
+    }
+
+    /// One stream.
+    private struct Flight {
+        let start = Instant.now
+        let calls: Int
+        let timeout: Duration
+
+        init(_ batch: [any UnaryCall]) {
+            calls = batch.count
+            timeout = batch[0].attempt.timeout
+        }
     }
 
     private struct Queued {
@@ -37,8 +63,9 @@ final class Lane: Sendable {
     /// With larger batches, the client and the member would take turns instead of working at the same time.
     private static let batchCalls = 32
     private static let batchBytes = 32 << 10
-    private static let streamLimit = 64
-    private static let callLimit = 512
+    private static let windows = 64...512
+    /// A stream takes as much of the window as this many gathered calls.
+    private static let streamCost = 4
 
     private let kind: Kind
     private let state = Mutex(State())
@@ -65,14 +92,15 @@ final class Lane: Sendable {
 
     private func flush() {
         while let batch = state.withLock({ Self.takeBatch(&$0) }) {
-            if batch.count == 1 { batch[0].sendAlone { self.finish(calls: 1, status: $0) } } else { gather(batch) }
+            let flight = Flight(batch)
+            if batch.count == 1 { batch[0].sendAlone { self.finish(flight, status: $0) } } else { gather(batch, flight) }
         }
     }
 
     private static func takeBatch(_ state: inout State) -> [any UnaryCall]? {
         var batch: [any UnaryCall] = []
         var size = 0
-        while state.streams < streamLimit, state.calls < callLimit, batch.count < batchCalls, let next = state.waiting.first {
+        while state.hasRoom, batch.count < batchCalls, let next = state.waiting.first {
             if let first = batch.first?.attempt {
                 let hasRoute = first.token == next.call.attempt.token && first.timeout == next.call.attempt.timeout
                 guard next.mayGather, hasRoute, size + next.call.size <= batchBytes else { break }
@@ -93,11 +121,12 @@ final class Lane: Sendable {
     }
 
     /// The calls that wait behind a silent or broken stream move on to another member at once.
-    private func finish(calls: Int, status: RPCError?) {
+    private func finish(_ flight: Flight, status: RPCError?) {
         let hasFailed = status.map { SwiftwaterError.Code($0.code) == .unavailable } ?? false
         let (stranded, mustFlush): ([Queued], Bool) = state.withLock { state in
             state.streams -= 1
-            state.calls -= calls
+            state.calls -= flight.calls
+            if status == nil { state.adapt(to: flight) }
             guard !hasFailed else { return (Array(exchange(&state.waiting, with: CircularBuffer())), false) }
             return ([], !state.isFlushDue && !state.waiting.isEmpty)
         }
@@ -105,7 +134,7 @@ final class Lane: Sendable {
         if mustFlush { flush() }
     }
 
-    private func gather(_ batch: [any UnaryCall]) {
+    private func gather(_ batch: [any UnaryCall], _ flight: Flight) {
         let first = batch[0].attempt
         // Nil until there is a connection.
         let sent = Mutex<[any UnaryCall]?>(nil)
@@ -126,14 +155,14 @@ final class Lane: Sendable {
             let calls = sent.withLock { $0 } ?? batch
             switch result {
             case .success(let response) where response.results.count == calls.count:
-                finish(calls: batch.count, status: nil)
+                finish(flight, status: nil)
                 first.noteAnswer()
                 for (call, result) in zip(calls, response.results) { deliver(result, to: call) }
             case .success:
-                finish(calls: batch.count, status: nil)
+                finish(flight, status: nil)
                 for call in calls { call.fail(with: RPCError(code: .unknown, message: "the member did not answer every gathered call")) }
             case .failure(let status):
-                finish(calls: batch.count, status: status)
+                finish(flight, status: status)
                 fail(calls, with: status)
             }
         }

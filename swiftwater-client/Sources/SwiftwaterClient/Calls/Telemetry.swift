@@ -39,6 +39,7 @@ final class Telemetry: Sendable {
     /// Records one call, with all its attempts.
     func measure<Result>(_ method: MethodDescriptor, _ call: (CallSpan) async throws -> Result) async throws -> Result {
         #if Metrics
+        guard type(of: MetricsSystem.factory) != NOOPMetricsHandler.self else { return try await trace(method, call) }
         let start = Instant.now
         var code = "ok"
         defer {
@@ -52,7 +53,7 @@ final class Telemetry: Sendable {
             throw error
         }
         #else
-        try await trace(method, call)
+        return try await trace(method, call)
         #endif
     }
 

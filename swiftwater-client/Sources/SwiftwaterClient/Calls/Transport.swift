@@ -23,8 +23,8 @@ final class Transport: Sendable {
     /// A release must not wait behind the client's other writes.
     let releaseSession = Cached<Session>()
     /// Limits the streams that await their first message. Local ranges have their own limit, because they need no quorum.
-    let openingStreams = Permits(64)
-    let openingLocalStreams = Permits(64)
+    let openingStreams = Permits(32)
+    let openingLocalStreams = Permits(32)
     /// Locks do without Lease.Contend until this instant.
     let contendPause = Mutex(Instant.now)
     let listings = Mutex(RecentListings())
