@@ -51,8 +51,9 @@ class Api:
                 return json.loads(next(line for line in response.iter_lines() if "{" in line).removeprefix("data: "))
         method, request, response = METHODS[path]
         call = self.member.channel().unary_stream(f"/swiftwater.v1.{method}", request.SerializeToString, response.FromString)
+        metadata = [("authorization", self.token)] if self.token else []
         try:
-            return from_proto(next(call(request(**to_proto(fields)), timeout=60, metadata=[("authorization", self.token)] * bool(self.token))))
+            return from_proto(next(call(request(**to_proto(fields)), timeout=60, metadata=metadata)))
         except grpc.RpcError as error:
             return {"code": error.code().name, "reason": dict(error.trailing_metadata()).get("swiftwater-reason")}
 
