@@ -32,7 +32,7 @@ final class Lane: Sendable {
         var window = Lane.windows.lowerBound
         var fastest: Duration?
 
-        var hasRoom: Bool { calls < window && streams < window / Lane.streamCost }
+        var hasRoom: Bool { calls < window && streams < min(window / 4, Lane.streamLimit) }
 
         mutating func adapt(to flight: Flight) {
             let elapsed = Instant.now - flight.start
@@ -64,8 +64,8 @@ final class Lane: Sendable {
     private static let batchCalls = 32
     private static let batchBytes = 32 << 10
     private static let windows = 64...512
-    /// A stream takes as much of the window as this many gathered calls.
-    private static let streamCost = 4
+    /// A stream costs the client as much as many gathered calls.
+    private static let streamLimit = 32
 
     private let kind: Kind
     private let state = Mutex(State())
