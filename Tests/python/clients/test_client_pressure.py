@@ -98,15 +98,27 @@ def test_calls_with_short_deadlines_leave_a_frozen_member(me, cluster):
 
 @pytest.mark.cluster()
 @scenario(rule="Independence", **NO_PROGRAM)
-def test_a_burst_waits_its_turn_and_costs_no_lock(me, cluster, db):
+def test_a_burst_waits_its_turn(me, cluster, db):
     client = me.connect()
-    holder = client.hold(me.name)
     assert sorted(client.burst({"op": "increment", "key": me.name}, times=10_000)) == [*range(1, 10_001)]
     assert set(client.burst({"op": "get", "key": me.name}, times=10_000)) == {"10000"}
     # These are never gathered.
     assert len(client.burst({"op": "range", "prefix": "none"}, {"op": "get_many", "keys": ["a", "b"]}, times=1_000)) == 2_000
-    holder.release()
     assert not client.process.log(), "a warning about a healthy cluster"
+
+
+@scenario(rule="Independence", **NO_PROGRAM)
+def test_renewals_do_not_wait_behind_a_burst(me, cluster, db):
+    member = me.own_member()
+    client = me.connect(member)
+    holder = client.hold("door", ttl=6)
+    # The rate, and not the speed of this machine, makes the burst outlast the lease.
+    cluster.cli("user", "limit", "127.0.0.1", "--requests", "20", at=[member])
+    calls = [{"op": "get", "key": "k"}, {"op": "set", "key": "k", "value": ""}, {"op": "range", "prefix": "k"}]
+    burst = client.start("burst", calls=calls, times=400)
+    outlast_a_lease(db, me.name, ttl=8)
+    assert burst.is_silent and holder.is_silent, client.process.log()
+    holder.release()
 
 
 @pytest.mark.cluster(failover=True)
