@@ -66,6 +66,7 @@ struct ErrorReasonTests {
 
     private static let nativeOnly: [Failure] = [
         .needsFinalizing("increment"),
+        Failure(.failedPrecondition, "the key expires with a shared lease", reason: .sharedLease),
         OperationFailure(operation: 0, reason: .notCounter("k")).refusal(inTransaction: false),
         OperationFailure(operation: 0, reason: .counterOutOfBounds("k")).refusal(inTransaction: false),
     ]

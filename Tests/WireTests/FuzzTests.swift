@@ -6,6 +6,11 @@ import Wire
 
 @Suite("Bytes from anybody")
 struct FuzzTests {
+    private static let questions: [KeyOperation] = [
+        .ping, .get(key: "k"), .set(key: "k", value: .data("")), .strlen(key: "k"), .delete(key: "k"), .append(key: "k", suffix: ""),
+        .transact([.ping]),
+    ]
+
     /// Lets every decoder there is read `span`; how many accepted it, and how many did not.
     static func decodeAll(_ span: RawSpan, _ codec: Wire.Codec) -> (accepted: Int, refused: Int) {
         var counts = (accepted: 0, refused: 0)
@@ -78,12 +83,7 @@ struct FuzzTests {
         attempt(codec.decodeFaultState)
         attempt(codec.decodeExpireElectionTimer)
         attempt(codec.decodeExpireElectionTimerResponse)
-        for question in [
-            .ping, .get(key: "k"), .set(key: "k", value: .data("")), .strlen(key: "k"), .delete(key: "k"),
-            .append(key: "k", suffix: ""), .transact([.ping]),
-        ] as [KeyOperation] {
-            attempt { span throws(Wire.DecodeFailure) in try codec.decodeResponse(to: question, span) }
-        }
+        for question in questions { attempt { span throws(Wire.DecodeFailure) in try codec.decodeResponse(to: question, span) } }
         return counts
     }
 

@@ -18,10 +18,38 @@ extension Random {
         return Sample("LockResponse", codec.encode(status), fields) { [status] in try decoding($0, codec.decodeLockResponse) == status }
     }
 
+    private mutating func contendOrExpiry(_ codec: Wire.Codec) -> Sample {
+        let key = key()
+        let lease = Lease(id: number() | 1, ttlMs: timeToLive(), leftMs: number())
+        switch below(3) {
+        case 0:
+            let id = Wire.RequestID(sessionID: 7, sequence: number() | 1)
+            let bytes = Bytes(
+                message: [
+                    .bytes(1, key), .number(2, lease.id), .number(4, lease.ttlMs), .message(8, [.number(1, 7), .number(2, id.sequence)]),
+                ])
+            let fields = merged(["name": json(key), "lease": json(lease.id), "ttl_ms": json(lease.ttlMs)], json(id))
+            let request = Wire.ContendRequest(
+                Wire.LockRequest(key, lease: lease.id, value: .data(Bytes())), ttlMs: lease.ttlMs, requestID: id)
+            return Sample("ContendRequest", bytes, fields) { try decoding($0, codec.decodeContend) == request }
+        case 1:
+            return Sample("ExpiryRequest", Bytes(message: [.bytes(1, key), .number(2, 1)]), ["key": json(key), "renew": true]) {
+                try decoding($0, codec.decodeExpiry) == (key, true)
+            }
+        default:
+            let fields: [String: Any] = [
+                "exists": true, "lease": json(lease.id), "ttl_ms": json(lease.ttlMs), "left_ms": json(lease.leftMs),
+            ]
+            return Sample("ExpiryResponse", codec.encodeExpiryResponse(lease), fields) {
+                (try? ProtoFields(decoding: $0)).map { [1, 2, 3, 4].map($0.number) } == [1, lease.id, lease.ttlMs, lease.leftMs]
+            }
+        }
+    }
+
     /// A message of the Lease service, either way.
     mutating func leaseMessage(_ codec: Wire.Codec) -> Sample {
         let (id, ttlMs, left) = (number(), timeToLive(), number())
-        switch below(12) {
+        switch below(14) {
         case 0:
             return Sample("LeaseGrantRequest", codec.encodeGrant(Lease(id: id, ttlMs: ttlMs)), ["id": json(id), "ttl_ms": json(ttlMs)]) {
                 try decoding($0, codec.decodeGrant) == Lease(id: id, ttlMs: ttlMs)
@@ -67,6 +95,7 @@ extension Random {
             let fields: [String: Any] = ["name": json(request.name), "lease": json(id), "value": json(request.value), "token": json(left)]
             return Sample("LockRequest", codec.encode(request), fields) { try decoding($0, codec.decodeLock) == request }
         case 10: return lockResponse(codec)
+        case 11, 12: return contendOrExpiry(codec)
         default:
             let leases = (0..<below(4)).map { _ in Lease(id: number(), ttlMs: timeToLive()) }
             let hasMore = bool()
