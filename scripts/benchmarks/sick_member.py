@@ -64,7 +64,7 @@ def add_options(parser: ArgumentParser) -> None:
     add_number(parser, "--seconds", 30.0, "length of a fault; the healthy period is a third of it")
     add_number(parser, "--pause", 0.02, "seconds between two requests of a client", zero=True)
     add_number(parser, "--value-size", 4096, "bytes")
-    parser.add_argument("--plot", type=Path, metavar="FILE", help="draw the latencies, as in docs/images/sick-member.svg")
+    parser.add_argument("--plot", type=Path, metavar="FILE", help="draw the latencies as an SVG file")
 
 
 def sync_setting(member: Member) -> Path:

@@ -49,7 +49,7 @@ def test_the_client_works_after_n1_is_killed_as_the_leader(rig, inside, ask):
 def test_the_readmes_tour_the_tutorial_and_the_lab_run_one_after_another_as_typed(rig, inside, ask):
     # A busy machine needs longer than a reader does.
     patience = """swiftwater() { if [ "$1" = up ]; then command swiftwater "$@"; else command swiftwater --timeout 60s "$@"; fi; }
-        sleep() { until swiftwater members | grep -q "$(jobs %% | grep -o '127.0.0.1:740[45]')"; do command sleep 0.1; done; }
+        sleep() { until swiftwater members | grep -q 127.0.0.1:7404; do command sleep 0.1; done; }
         curl() { command curl --silent --fail "$@"; }
         """
 
@@ -85,8 +85,8 @@ def test_the_readmes_tour_the_tutorial_and_the_lab_run_one_after_another_as_type
     for run in 1, 2:
         tour = follow((ROOT / "README.md").read_text().split("## A short tour")[1].split("\n## ")[0])
         assert "degraded: " in tour and "n4=127.0.0.1:7404 (learner)" in tour and tour.count("promote n4") == run
-    for text in page("start/tutorial"), page("start/tutorial").split("## Grow the cluster")[1]:
-        assert "n5" in follow(text)
+    follow(page("start/tutorial"))
+    equal((ask("get", "city"), ask("get", "greeting")), ("Oslo\n", "hello\n"))
     equal([member["name"] for member in json.loads(ask("members", "--output", "json"))["members"]], ["n1", "n2", "n3"])
     start, faults = blocks(page("use/laboratory"), "sh")[:2]
     start_cluster(start)

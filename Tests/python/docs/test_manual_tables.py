@@ -8,8 +8,8 @@ import pytest
 from manual_pages import ROOT, blocks, code_spans, page, rows
 
 pytestmark = pytest.mark.suite(quick=True, io_threads=2)
-LIMITS = page("reference/limits")
-# The source file and constant behind each row of "Fixed limits".
+LIMITS = page("reference/limits") + page("internals/memory")
+# The source file and constant behind each row of "Fixed limits" and "Protocol limits".
 CONSTANTS = {
     "Key": "DecodeFailure.maxKeySize",
     "Members": "Configuration+Change.maxMembers",
