@@ -64,6 +64,7 @@ def content(programs):
     sources = {f"usr/bin/{name}": programs / name for name in PROGRAMS} | {
         "etc/swiftwater/swiftwater.yaml": SOURCE / "swiftwater.yaml",
         "usr/libexec/swiftwater/backup": SOURCE / "backup",
+        "usr/libexec/swiftwater/restart-member": SOURCE / "restart-member",
         "usr/share/lintian/overrides/swiftwater": SOURCE / "lintian-overrides",
         f"{DOCS}/copyright": SOURCE / "copyright",
     }

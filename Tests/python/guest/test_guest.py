@@ -6,6 +6,7 @@ SWIFTWATER_PACKAGES names a folder that scripts/package has filled. Otherwise th
 import os
 import platform
 import re
+import shlex
 from pathlib import Path
 
 import guest_disk
@@ -65,6 +66,13 @@ def test_the_units_serve_reload_follow_their_limit_and_back_up(guest):
     equal(guest.shell("""systemctl stop swiftwater; dpkg -i swiftwater-etcd_*.deb >/dev/null 2>&1; systemctl start etcd
                          export SWIFTWATER_ENDPOINTS=localhost:2379; swiftwater set a b; systemctl restart etcd; systemctl reload etcd
                          swiftwater get a; systemctl --quiet disable --now etcd""").split(), ["OK", "b"])
+
+
+def test_an_upgrade_restarts_only_members_with_a_valid_configuration(guest):
+    script = Path(__file__).with_name("upgrade_check.sh").read_text()
+    guest.shell(f"""dpkg -i swiftwater_*.deb swiftwater-etcd_*.deb >/dev/null 2>&1
+                    sh -c {shlex.quote(script)}
+                    systemctl --quiet disable etcd""")
 
 
 def test_kubeadms_static_pod_serves(node):
