@@ -24,6 +24,14 @@ ARCHITECTURE = output("dpkg", "--print-architecture").strip()
 EPOCH = int(os.environ.get("SOURCE_DATE_EPOCH") or output("git", "log", "-1", "--format=%ct"))
 
 
+def project_urls(repository: str | None, page: str) -> dict[str, str]:
+    """The links that a registry shows: the repository on GitHub, if it is known, and a page of the manual at this commit."""
+    if not repository:
+        return {}
+    commit = output("git", "rev-parse", "HEAD").strip()
+    return {"Source": repository, "Documentation": f"{repository}/blob/{commit}/docs/{page}.md"}
+
+
 def gzipped(data, level=9):
     return gzip.compress(data, level, mtime=0)
 

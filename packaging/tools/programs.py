@@ -36,9 +36,13 @@ def build(work):
     for name in PROGRAMS:
         if others := [library for library in needed(portable / name) if not library.startswith(EVERYWHERE)]:
             sys.exit(f"package: {name} needs {', '.join(others)}, which a bare system lacks: add to ARCHIVES in {__file__}")
-        if newer := symbols.too_new(portable / name):
-            sys.exit(f"package: {name} needs {', '.join(newer)}, which RHEL 9 lacks: see packaging/tools/old_glibc.c")
+        check_symbols(portable / name)
     return portable, strip(link(ARCHIVES), work / "debian")
+
+
+def check_symbols(file: pathlib.Path) -> None:
+    if newer := symbols.too_new(file):
+        sys.exit(f"package: {file.name} needs {', '.join(newer)}, which RHEL 9 lacks: see packaging/tools/old_glibc.c")
 
 
 def needed(program):
@@ -48,9 +52,8 @@ def needed(program):
 def strip(source, target):
     target.mkdir()
     for name in PROGRAMS:
-        # GNU strip would drop the RELRO segment. The first two sections hold hashes that depend on the build's directory.
-        run(TOOLCHAIN / "bin/llvm-objcopy", "--strip-all", "-R", ".swift_modhash", "-R", ".note.gnu.build-id", "-R", ".comment",
-            source / name, target / name)
+        # GNU strip would drop the RELRO segment. The first section holds a hash that depends on the build's directory.
+        run(TOOLCHAIN / "bin/llvm-objcopy", "--strip-all", "-R", ".swift_modhash", "-R", ".comment", source / name, target / name)
     return target
 
 
@@ -79,6 +82,8 @@ def link(archives):
         "-Xlinker", "-l_FoundationCollections", "-Xlinker", "-l_FoundationCShims",
         # Swift exports every symbol of a static program, which keeps the linker from dropping unused code.
         "-Xlinker", "--no-export-dynamic",
+        # The ID depends on the build's directory. Stripping it later would leave a hole in its segment, which patchelf refuses.
+        "-Xlinker", "--build-id=none",
         "-Xlinker", LIBRARIES / "old_glibc.o", "-Xlinker", "--wrap=hypot", "-Xlinker", "--wrap=hypotf",
         SWIFT_DETERMINISTIC_HASHING="1")
     return SCRATCH / "release"

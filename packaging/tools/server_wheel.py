@@ -1,29 +1,64 @@
-"""A wheel with the two programs, which pip installs beside the interpreter."""
+"""A manylinux wheel with the two programs, which pip installs beside the interpreter, and the libraries that they need."""
 
 import base64
 import hashlib
 import io
 import platform
+import shutil
 import stat
 import time
 import zipfile
 from pathlib import Path
 
-from common import EPOCH, PROGRAMS, mode
+import components
+import symbols
+from common import EPOCH, PROGRAMS, ROOT, mode, project_urls, run
 
-# Not manylinux: the programs need libtinfo and libcrypt.so.1, which such a wheel may not take from the system.
-TAG = f"py3-none-linux_{platform.machine()}"
+TAG = "py3-none-manylinux_{}_{}_{}".format(*symbols.NEWEST["GLIBC"], platform.machine())
+SOURCE = ROOT / "packaging/wheel"
+# A manylinux wheel may take these from the system (PEP 600).
+SYSTEM_LIBRARIES = ("ld-linux", "libc.", "libgcc_s.", "libm.", "libstdc++.")
+# Not under lib, which `pip install --target` discards.
+LIBRARIES = "libexec/swiftwater-server"
+# The name differs from the system's, because our copy lacks the compatibility symbols that other libraries in the process may need.
+LIBCRYPT = "libcrypt-swiftwater.so.1"
 
 
-def make(programs: Path, licences: dict[str, bytes], version: str, level: int) -> bytes:
-    """`version` is as Python writes it."""
+def bundle(programs: Path, target: Path) -> list[components.Component]:
+    """Fills `target` with the programs and the libraries that the wheel must carry. Returns the components of those libraries."""
+    needed = components.shared_libraries(*(programs / name for name in PROGRAMS))
+    bundled = {library for library in needed if not library.name.startswith(SYSTEM_LIBRARIES)}
+    (target / LIBRARIES).mkdir(parents=True)
+    for library in bundled:
+        if library.name == "libcrypt.so.1":
+            link_libcrypt(target / LIBRARIES / LIBCRYPT)
+        else:
+            shutil.copy(library, target / LIBRARIES)
+    for name in PROGRAMS:
+        shutil.copy(programs / name, target)
+        run("patchelf", "--replace-needed", "libcrypt.so.1", LIBCRYPT, target / name)
+        # Unlike RUNPATH, RPATH also applies to the libraries' own dependencies.
+        run("patchelf", "--force-rpath", "--set-rpath", f"$ORIGIN/../{LIBRARIES}", target / name)
+    return components.owners(bundled)
+
+
+def link_libcrypt(target: Path) -> None:
+    """Debian 12's shared library needs glibc 2.36, so this links its archive anew. It stays replaceable, as the LGPL requires."""
+    run("gcc", "-O2", "-fPIC", "-shared", "-s", SOURCE / "arc4random.c", "-o", target,
+        f"-Wl,-soname,{LIBCRYPT},--version-script,{SOURCE / 'libcrypt.map'},-Bsymbolic,-z,defs,-z,now",
+        "-Wl,--whole-archive", "-l:libcrypt.a", "-Wl,--no-whole-archive")
+
+
+def make(bundled: Path, licences: dict[str, bytes], version: str, level: int, repository: str | None = None) -> bytes:
+    """Packs a directory that `bundle` has filled. `version` is as Python writes it."""
     name = f"swiftwater_server-{version}"
     info = f"{name}.dist-info"
-    files = {f"{name}.data/scripts/{program}": (programs / program).read_bytes() for program in PROGRAMS}
+    # In one scheme, so that the path from the programs to the libraries is the same in the wheel and in every installation.
+    files = {f"{name}.data/data/bin/{program}": (bundled / program).read_bytes() for program in PROGRAMS}
+    files |= {f"{name}.data/data/{LIBRARIES}/{path.name}": path.read_bytes() for path in sorted(bundled.glob(f"{LIBRARIES}/*"))}
     files |= {f"{info}/{path}": data for path, data in licences.items()}
-    files[f"{info}/METADATA"] = (
-        f"Metadata-Version: 2.1\nName: swiftwater-server\nVersion: {version}\n"
-        "Summary: Server and command line of Swiftwater, a replicated key/value store\nLicense: Apache-2.0\n").encode()
+    files[f"{info}/LGPL-2.1"] = Path("/usr/share/common-licenses/LGPL-2.1").read_bytes()
+    files[f"{info}/METADATA"] = metadata(version, repository).encode()
     files[f"{info}/WHEEL"] = f"Wheel-Version: 1.0\nGenerator: swiftwater\nRoot-Is-Purelib: false\nTag: {TAG}\n".encode()
     record = "".join(f"{path},sha256={digest(data)},{len(data)}\n" for path, data in files.items())
     files[f"{info}/RECORD"] = f"{record}{info}/RECORD,,\n".encode()
@@ -34,6 +69,20 @@ def make(programs: Path, licences: dict[str, bytes], version: str, level: int) -
             entry.external_attr = (stat.S_IFREG | mode(data)) << 16
             archive.writestr(entry, data, zipfile.ZIP_DEFLATED, level)
     return buffer.getvalue()
+
+
+def metadata(version: str, repository: str | None) -> str:
+    fields = [
+        "Metadata-Version: 2.1",
+        "Name: swiftwater-server",
+        f"Version: {version}",
+        "Summary: Server and command line of Swiftwater, a replicated key/value store",
+        "License: Apache-2.0",
+        "Classifier: Operating System :: POSIX :: Linux",
+        *(f"Project-URL: {label}, {url}" for label, url in project_urls(repository, "use/testing").items()),
+        "Description-Content-Type: text/markdown",
+    ]
+    return "\n".join([*fields, "", (SOURCE / "README.md").read_text()])
 
 
 def digest(data: bytes) -> str:

@@ -10,6 +10,7 @@ import re
 import select
 import subprocess
 import sys
+import zipfile
 
 import manual_pages
 import pytest
@@ -20,6 +21,7 @@ from rig import ROOT, Rig, free_address, free_ports
 
 # Packing only computes, and beside the other slow suites it gets a fraction of a processor. The first test packs twice.
 PACKING_SECONDS = 900
+REPOSITORY = "https://github.com/example/swiftwater"
 pytestmark = [pytest.mark.suite(slow=True, seconds=90, needs=("tsc",), setup=("wheel", "typescript")),
               pytest.mark.timeout(2 * PACKING_SECONDS)]
 # What is typed, and what Tab makes of its last word.
@@ -35,7 +37,8 @@ class Packages(Rig):
                         timeout=timeout).stdout
 
     def pack(self, out):
-        self.output(ROOT / "scripts/package", "--programs", self.binaries, "--version", "1.0", "--out", out, timeout=PACKING_SECONDS)
+        self.output(ROOT / "scripts/package", "--programs", self.binaries, "--version", "1.0", "--repository", REPOSITORY, "--out", out,
+                    timeout=PACKING_SECONDS)
 
 
 @pytest.fixture(scope="module")
@@ -65,6 +68,48 @@ def test_the_manuals_test_passes_with_the_installed_wheels(run):
     run("sh", "-c", "cd first && ../venv/bin/" + manual_pages.blocks(manual, "sh")[0], timeout=600)
     pathlib.Path("test_failover.py").write_text(*manual_pages.blocks(manual, "python"))
     true("1 passed" in run("venv/bin/pytest", "test_failover.py", PATH="/nonexistent"), "the test did not run")
+
+
+def test_the_servers_wheel_needs_only_what_manylinux_promises(packages, run, monkeypatch):
+    monkeypatch.syspath_prepend(ROOT / "packaging/tools")
+    import symbols
+    [wheel] = pathlib.Path("first").glob("swiftwater_server-*-manylinux_2_34_*.whl")
+    run(sys.executable, "-m", "pip", "install", "--no-index", "--target", "target", wheel)
+    found = dict(re.findall(r"(\S+) => (\S+)", run("ldd", "target/bin/swiftwater", "target/bin/swiftwaterd")))
+    from_system = {name for name, path in found.items() if not path.startswith(os.path.abspath("target"))}
+    equal(from_system - {"libc.so.6", "libm.so.6", "libgcc_s.so.1", "libstdc++.so.6"}, set())
+    # The other libraries are bundled only with --programs.
+    for name in "libcrypt-swiftwater.so.1", "libtinfo.so.6":
+        equal(symbols.too_new(found[name]), [])
+    [notices] = pathlib.Path("target").glob("*.dist-info/THIRD-PARTY")
+    true("==== libcrypt1 " in notices.read_text() and notices.with_name("LGPL-2.1").exists(), "libxcrypt's licence is missing")
+
+
+def test_the_bundled_libcrypt_checks_bcrypt_passwords(packages, run):
+    run(sys.executable, "-m", "pip", "install", "--no-index", "--target", "bcrypt", *pathlib.Path("first").glob("swiftwater_server-*.whl"))
+    pathlib.Path("password").write_text("secret")
+    address = free_address()
+    member = packages.spawn("member", "bcrypt/bin/swiftwaterd", "--data-dir=hashes", "--listen", address, "--password-hash=bcrypt",
+                            "--root-password-file=password")
+    client = ["bcrypt/bin/swiftwater", "--endpoints", address, "--timeout=1m"]
+    run(*client, "--user=root:secret", "set", "a", "b")
+    equal(packages.run(*client, "--user=root:wrong", "get", "a").stdout, "")
+    member.kill()
+
+
+def test_each_description_works_on_a_registry(run):
+    [npm] = pathlib.Path("first").glob("*_npm.tgz")
+    equal(json.loads(run("tar", "xOf", npm, "package/package.json"))["repository"]["url"], f"git+{REPOSITORY}.git")
+    descriptions = [run("tar", "xOf", npm, "package/README.md")]
+    for wheel in pathlib.Path("first").glob("*.whl"):
+        [info] = (path for path in zipfile.Path(wheel).iterdir() if path.name.endswith(".dist-info"))
+        fields, _, description = (info / "METADATA").read_text().partition("\n\n")
+        true("Description-Content-Type: text/markdown" in fields, fields)
+        [page] = re.findall(rf"Project-URL: Documentation, {REPOSITORY}/blob/\w+/(.*)", fields)
+        true((ROOT / page).exists(), page)
+        descriptions.append(description)
+    equal([text[:12] for text in descriptions], ["# Swiftwater"] * 3)
+    equal(re.findall(r"\]\((?!https://).*", "".join(descriptions)), [])
 
 
 def test_man_pages_render_cleanly_and_name_every_option(run):
