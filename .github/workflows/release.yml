@@ -33,7 +33,7 @@ jobs:
       # The oldest Debian that the programs must run on.
       image: swift:6.3.1-bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0
       - name: Prepare the container
@@ -41,27 +41,62 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update && apt-get install --yes --no-install-recommends bzip2 curl python3
       # For the TypeScript compiler.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: scripts/package
+      - run: scripts/package --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - name: Check that the tag names the programs' version
         if: github.ref_type == 'tag'
         run: ls "dist/swiftwater_${GITHUB_REF_NAME#v}_${{ matrix.architecture }}.deb"
-      - name: Check that the programs serve
+      - name: Write an archive with the packaged server
         run: |
           tar xf dist/swiftwater_*.tar.gz
-          swiftwater/swiftwaterd --data-dir smoke &
-          swiftwater/swiftwater --timeout 30s set greeting hello
-          kill $!
-      - uses: actions/upload-artifact@v4
+          scripts/restore-test write swiftwater written
+      - uses: actions/upload-artifact@v6
+        with:
+          name: archive-${{ matrix.architecture }}
+          path: written
+      - uses: actions/upload-artifact@v6
         with:
           name: packages-${{ matrix.architecture }}
           path: dist
 
+  check:
+    needs: package
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {architecture: amd64, other: arm64, runner: ubuntu-24.04}
+          - {architecture: arm64, other: amd64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/download-artifact@v7
+        with:
+          name: packages-${{ matrix.architecture }}
+          path: dist
+      - uses: actions/download-artifact@v7
+        with:
+          name: archive-${{ matrix.other }}
+          path: written
+      - name: Restore the other architecture's archive
+        run: |
+          tar xf dist/swiftwater_*.tar.gz
+          scripts/restore-test restore swiftwater written
+      - name: Check the wheels
+        run: |
+          python3 -m venv venv
+          venv/bin/pip install twine auditwheel dist/*.whl
+          venv/bin/twine check --strict dist/*.whl
+          venv/bin/auditwheel show dist/swiftwater_server-*.whl | tee audit
+          tr '\n' ' ' <audit | grep -q 'is consistent with the following platform tag: "manylinux_2_34_'
+          scripts/restore-test restore venv/bin written
+
   publish:
     if: github.ref_type == 'tag'
-    needs: [test, package]
+    needs: [test, check]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -71,8 +106,8 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v5
+      - uses: actions/download-artifact@v7
         with:
           pattern: packages-*
           merge-multiple: true
@@ -88,3 +123,43 @@ jobs:
           scripts/publish dist "${GITHUB_REF_NAME#v}" "ghcr.io/$GITHUB_REPOSITORY_OWNER"
       - name: Publish the packages
         run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes dist/*
+
+  # Each registry needs a repository variable, and must list this workflow and the job's environment as a trusted publisher.
+  pypi:
+    if: vars.PUBLISH_TO_PYPI == 'true'
+    needs: publish
+    runs-on: ubuntu-24.04
+    environment: pypi
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: packages-*
+          path: packages
+      - name: Collect both server wheels and the client's
+        run: |
+          mkdir dist
+          cp packages/*/swiftwater_server-*.whl packages/packages-amd64/swiftwater-*.whl dist
+      - uses: pypa/gh-action-pypi-publish@release/v1
+        with:
+          # So that the job can be repeated after a partial upload.
+          skip-existing: true
+
+  npm:
+    if: vars.PUBLISH_TO_NPM == 'true'
+    needs: publish
+    runs-on: ubuntu-24.04
+    environment: npm
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: packages-amd64
+          path: dist
+      # Trusted publishing needs npm 11.5.1, which comes with Node 24.
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      - run: npm publish ./dist/swiftwater_*_npm.tgz

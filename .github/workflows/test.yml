@@ -23,7 +23,7 @@ jobs:
       # Some suites mount file systems and create network namespaces. ThreadSanitizer turns off address randomization.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           # scripts/upgrade-test builds the last release.
           fetch-depth: 0
@@ -32,7 +32,7 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update && apt-get install --yes --no-install-recommends bzip2 curl
       # For Kubernetes' servers, MinIO, tsc and Biome.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: .ci/run
@@ -41,7 +41,7 @@ jobs:
         if: inputs.stage
         env:
           STAGE: ${{ inputs.stage }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: failure()
         with:
           name: logs ${{ inputs.stage }}
