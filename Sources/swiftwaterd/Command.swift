@@ -285,9 +285,10 @@ struct Command: ParsableCommand {
         let unknown = settings.ignoredVariables.map { "\($0) is not a known setting and is ignored" } + settings.leftovers
         let password =
             options.rootPasswordProblem ?? options.rootPassword.flatMap { strayWhiteSpace(in: $0, from: merged.rootPasswordFile ?? "") }
+        let ignored: [String] = unknown + (options.archive?.warnings ?? [])
         return (
             merged, options,
-            unknown + [options.memoryWarning, password, options.listeners.peerSecret?.warning].compactMap { $0 }
+            ignored + [options.memoryWarning, password, options.listeners.peerSecret?.warning].compactMap { $0 }
         )
     }
 

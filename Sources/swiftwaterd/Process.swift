@@ -8,6 +8,7 @@ import Glibc
 import Logging
 import NativeAPI
 import Server
+import Start
 import Startup
 
 /// The life of the process: one loop on a thread of its own, signals, and the exit code that says how it ended.
@@ -93,6 +94,8 @@ actor Life {
                 EtcdServices.register(on: methods, for: store)
             }
             reporter = StartReporter(startup.progress, on: loop)
+            // Only with `--bootstrap auto` can the archive hold a member.
+            if options.membership.start == .auto { await options.archive?.prepare() }
             let member = try await startup.start { failure in
                 // An fsync that failed must not be tried again, by anybody: the process ends here and now.
                 if failure.isPlanned {

@@ -69,6 +69,27 @@ struct ArchiveSettingsTests {
         #expect(AWSProfile.settings(in: text, sections: ["profile b"]) == ["region": "b=c", "s3.region": "nested"])
     }
 
+    @Test(
+        "Each partition has botocore's domain",
+        arguments: [
+            ("eu-west-1", "amazonaws.com"), ("us-gov-west-1", "amazonaws.com"), ("cn-north-1", "amazonaws.com.cn"),
+            ("eusc-de-east-1", "amazonaws.eu"), ("us-iso-east-1", "c2s.ic.gov"), ("us-isob-east-1", "sc2s.sgov.gov"),
+            ("eu-isoe-west-1", "cloud.adc-e.uk"), ("us-isof-south-1", "csp.hci.ic.gov"),
+        ])
+    func partitions(region: String, domain: String) {
+        #expect(AWSProfile.amazon("s3", in: region) == "https://s3.\(region).\(domain)")
+    }
+
+    /// It only reads the settings. No test may contact these addresses.
+    @Test("The metadata service's address")
+    func metadataAddress() throws {
+        func url(_ variables: [String: String]) throws -> String { try InstanceRole(AWSProfile { variables[$0] }).url }
+        #expect(try url([:]) == "http://169.254.169.254")
+        #expect(try url(["AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE": "IPv6"]) == "http://[fd00:ec2::254]")
+        #expect(try url(["AWS_EC2_METADATA_SERVICE_ENDPOINT": "http://127.0.0.1:1/a/"]) == "http://127.0.0.1:1/a")
+        #expect(throws: ArchiveError.self) { try url(["AWS_EC2_METADATA_SERVICE_ENDPOINT": "127.0.0.1"]) }
+    }
+
     @Test("URLs")
     func urls() throws {
         #expect(try ArchiveURL("FILE://localhost/a%20b//100%/").place == .directory("/a b/100%"))

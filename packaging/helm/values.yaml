@@ -71,8 +71,12 @@ archive:
   restore: false
   retention: 7d
   interval: 1s
-  # A secret of AWS_* variables. For a web identity, use serviceAccount.annotations instead.
+  # A secret of AWS_* variables. For a web identity, use serviceAccount.annotations instead. For the node's role, add
+  # ?credentials=instance to the URL.
   credentialsSecret: ""
+  # A proxy for S3 and STS, http://[USER@]HOST:PORT, and a secret whose entry password is that user's.
+  proxy: ""
+  proxySecret: ""
   # A secret whose entry archive.key encrypts the archive. To stop encrypting, also name a new archive.
   keySecret: ""
 

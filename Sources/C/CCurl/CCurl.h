@@ -1,4 +1,5 @@
 #pragma once
+#include <stdbool.h>
 #include <stddef.h>
 
 /* One blocking HTTP request through libcurl. The library is loaded at first use, so only those who archive to S3 need it. */
@@ -11,8 +12,15 @@ typedef struct {
     size_t body_size;
     /* NULL: the system's authorities. */
     const char *ca_file;
+    /* The URL of a proxy to tunnel through. NULL: connect directly. */
+    const char *proxy;
+    /* NULL: the proxy needs none. */
+    const char *proxy_user;
+    const char *proxy_password;
     /* Seconds without any progress after which the request fails. */
     long patience;
+    /* Seconds for the whole request. 0: no limit. */
+    long timeout;
     /* A longer response fails the request. */
     size_t response_limit;
 } swiftwater_http_request;
@@ -20,6 +28,9 @@ typedef struct {
 typedef struct {
     /* 0: there was no response, and `error` says why. */
     long status;
+    /* The proxy's response to CONNECT, or 0. */
+    long tunnel_status;
+    bool has_timed_out;
     /* The caller frees it. */
     char *body;
     size_t body_size;

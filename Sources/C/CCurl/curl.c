@@ -66,6 +66,18 @@ static size_t receive_header(char *line, size_t size, size_t count, void *contex
     return size * count;
 }
 
+static void set_proxy(void *session, const swiftwater_http_request *request) {
+    /* With empty strings, libcurl ignores HTTPS_PROXY, NO_PROXY and the like. */
+    easy_setopt(session, CURLOPT_PROXY, request->proxy != NULL ? request->proxy : "");
+    easy_setopt(session, CURLOPT_NOPROXY, "");
+    if (request->proxy == NULL) return;
+    easy_setopt(session, CURLOPT_HTTPPROXYTUNNEL, 1L);
+    easy_setopt(session, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
+    easy_setopt(session, CURLOPT_PROXYUSERNAME, request->proxy_user);
+    easy_setopt(session, CURLOPT_PROXYPASSWORD, request->proxy_password);
+    if (request->ca_file != NULL) easy_setopt(session, CURLOPT_PROXY_CAINFO, request->ca_file);
+}
+
 void swiftwater_curl_perform(void *session, const swiftwater_http_request *request, swiftwater_http_response *response) {
     _Static_assert(sizeof response->error >= CURL_ERROR_SIZE, "libcurl writes its message there");
     memset(response, 0, sizeof *response);
@@ -80,13 +92,14 @@ void swiftwater_curl_perform(void *session, const swiftwater_http_request *reque
         easy_setopt(session, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body_size);
         easy_setopt(session, CURLOPT_POSTFIELDS, request->body_size > 0 ? request->body : "");
     }
-    /* Only the configured endpoint is contacted: no proxy from the environment, and no redirect. */
-    easy_setopt(session, CURLOPT_PROXY, "");
+    set_proxy(session, request);
+    /* Only the configured endpoint is contacted. */
     easy_setopt(session, CURLOPT_FOLLOWLOCATION, 0L);
     easy_setopt(session, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     if (request->ca_file != NULL) easy_setopt(session, CURLOPT_CAINFO, request->ca_file);
     easy_setopt(session, CURLOPT_NOSIGNAL, 1L);
     easy_setopt(session, CURLOPT_CONNECTTIMEOUT, 5L);
+    easy_setopt(session, CURLOPT_TIMEOUT, request->timeout);
     easy_setopt(session, CURLOPT_LOW_SPEED_LIMIT, 1L);
     easy_setopt(session, CURLOPT_LOW_SPEED_TIME, request->patience);
     easy_setopt(session, CURLOPT_WRITEFUNCTION, receive_body);
@@ -95,6 +108,8 @@ void swiftwater_curl_perform(void *session, const swiftwater_http_request *reque
     easy_setopt(session, CURLOPT_HEADERDATA, response);
     easy_setopt(session, CURLOPT_ERRORBUFFER, response->error);
     CURLcode code = easy_perform(session);
+    response->has_timed_out = code == CURLE_OPERATION_TIMEDOUT;
+    easy_getinfo(session, CURLINFO_HTTP_CONNECTCODE, &response->tunnel_status);
     if (code == CURLE_OK) {
         easy_getinfo(session, CURLINFO_RESPONSE_CODE, &response->status);
     } else if (response->error[0] == 0) {

@@ -60,28 +60,47 @@ public struct ArchiveURL: Sendable, CustomStringConvertible {
         var parameters: [String: String] = [:]
         for pair in rest.dropFirst(location.count + 1).split(separator: "&") {
             let name = String(pair.prefix { $0 != "=" })
-            guard ["endpoint", "region", "style"].contains(name) else {
-                throw ArchiveError(.usage, "unknown parameter '\(name)' in the S3 URL: it takes endpoint, region and style")
+            guard ["endpoint", "region", "style", "credentials", "kms-key"].contains(name) else {
+                throw ArchiveError(
+                    .usage, "unknown parameter '\(name)' in the S3 URL: it takes endpoint, region, style, credentials and kms-key")
             }
             parameters[name] = decoded(pair.dropFirst(name.count + 1))
+        }
+        if let source = parameters["credentials"], source != "instance" {
+            throw ArchiveError(.usage, "the S3 URL takes only credentials=instance. Set a key in AWS_ variables")
+        }
+        if let key = parameters["kms-key"], key.isEmpty || !key.fitsHeader || key.contains(" ") {
+            throw ArchiveError(.usage, "kms-key in the S3 URL must be the ID, ARN or alias of a key")
         }
         return .bucket(String(bucket), prefix: steps.map { "\($0)/" }.joined(), parameters: parameters)
     }
 
     /// A percent sign without two hexadecimal digits stands for itself.
-    private static func decoded(_ text: Substring) -> String {
+    static func decoded(_ text: Substring) -> String {
         String(decoding: Bytes(text.utf8).percentDecoded.bytes.array, as: UTF8.self)
     }
 
     /// Checks the key, the settings and the credentials' presence, but does not touch the archive. `neighbor`: a member's data directory.
-    public func open(keyFile: String?, beside neighbor: DiskNeighbor? = nil) throws(ArchiveError) -> Archive {
+    /// A directory needs no proxy, and ignores it.
+    public func open(keyFile: String?, proxy: ProxySettings = ProxySettings(), beside neighbor: DiskNeighbor? = nil) throws(ArchiveError)
+        -> Archive
+    {
         var key: ArchiveKey?
         if let keyFile { key = try ArchiveKey(file: keyFile) }
         switch place {
         case .directory(let path): return Archive(FileStore(root: path, neighbor: neighbor), cipher: key)
         case .bucket(let bucket, let prefix, let parameters):
             let profile = AWSProfile { getenv($0).map { String(cString: $0) } }
-            return Archive(S3Store(try S3Client(bucket: bucket, parameters: parameters, profile), prefix: prefix), cipher: key)
+            let client = try S3Client(bucket: bucket, parameters: parameters, proxy: try Proxy(proxy), profile)
+            return Archive(S3Store(client, prefix: prefix), cipher: key)
         }
     }
+}
+
+extension Archive {
+    /// A sentence for each AWS setting that is set, but has no effect.
+    public var ignoredSettings: [String] { (store as? S3Store)?.client.ignoredSettings ?? [] }
+
+    /// Whether the first request must wait for credentials or a tunnel.
+    public var needsPreparation: Bool { (store as? S3Store)?.client.needsPreparation ?? false }
 }

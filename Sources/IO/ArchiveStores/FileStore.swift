@@ -9,6 +9,7 @@ import Synchronization
 public final class DiskNeighbor: Sendable {
     let directory: String
     private let bytes = Atomic(0)
+    private let failure = Mutex<String?>(nil)
 
     public init(directory: String) { self.directory = directory }
 
@@ -19,18 +20,26 @@ public final class DiskNeighbor: Sendable {
 
     private var record: String { "\(directory)/.archive" }
 
+    /// Why the last attempt to write the record failed; nil if it succeeded.
+    public var recordFailure: String? { failure.withLock { $0 } }
+
     public func forgetArchive() { unlink(record) }
 
     fileprivate func remembers(_ root: String) -> Bool { (try? File.contents(at: record)) == Array(root.utf8) }
 
-    /// A failure must not stop the archive, and the next call tries again.
+    /// A failure must not stop the archive, and the next upload tries again.
     fileprivate func remember(_ root: String) {
         guard !remembers(root) else { return }
         let draftPath = "\(record)-\(hexadecimal(.random(in: 0...UInt64.max)))"
-        guard let draft = try? Draft(of: record, at: draftPath, mode: 0o600), (try? Bytes(utf8: root).withSpan(draft.write)) != nil else {
-            return
+        do {
+            let draft = try Draft(of: record, at: draftPath, mode: 0o600)
+            try Bytes(utf8: root).withSpan(draft.write)
+            try draft.commit()
+            failure.withLock { $0 = nil }
+        } catch {
+            let problem = "cannot write \(record): \(error)"
+            failure.withLock { $0 = problem }
         }
-        try? draft.commit()
     }
 }
 
@@ -78,6 +87,7 @@ final class FileStore: ObjectStore {
         } catch {
             throw error as? ArchiveError ?? ArchiveError(.unavailable, "cannot write in \(folder): \(error)")
         }
+        if neighbor?.recordFailure != nil { noteRoot() }
     }
 
     func get(_ parts: [ObjectPart]) throws(ArchiveError) -> [Bytes] {

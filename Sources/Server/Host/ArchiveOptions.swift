@@ -1,5 +1,5 @@
 import Archive
-import ArchiveStores
+public import ArchiveStores
 public import Base
 import Consensus
 import EventLoop
@@ -18,6 +18,7 @@ public struct ArchiveOptions: Sendable {
     package let url: ArchiveURL
     private let current: Current
     let keyFile: String?
+    let proxy: ProxySettings
     let neighbor: DiskNeighbor
     var limits = ArchiveLimits()
     /// With `--bootstrap auto`: restore the cluster if every member is empty.
@@ -26,16 +27,39 @@ public struct ArchiveOptions: Sendable {
     public static let defaultRetention = ArchiveLimits().retention
     public static let defaultInterval = ArchiveLimits().shipPause
 
-    public init(url: String, keyFile: String?, retention: Interval, interval: Interval, dataDirectory: String) throws(StartFailure) {
+    /// The longest that `prepare` delays a start.
+    private static let preparationLimit = Interval.seconds(5)
+
+    public init(url: String, keyFile: String?, proxy: ProxySettings, retention: Interval, interval: Interval, dataDirectory: String)
+        throws(StartFailure)
+    {
+        self.proxy = proxy
         neighbor = DiskNeighbor(directory: dataDirectory)
         (limits.retention, limits.shipPause) = (retention, interval)
         do {
             self.url = try ArchiveURL(url)
-            (self.keyFile, current) = (keyFile, Current(try self.url.open(keyFile: keyFile, beside: neighbor)))
+            (self.keyFile, current) = (keyFile, Current(try self.url.open(keyFile: keyFile, proxy: proxy, beside: neighbor)))
         } catch {
             throw .usage(error.namesFlag ? "\(error)" : "--archive: \(error)")
         }
         if let objection = self.url.directory.flatMap(Folder.objection) { throw .usage("--archive: \(objection)") }
+        if self.url.directory != nil, let flag = proxy.arguments.first { throw .usage("\(flag) requires an s3:// archive") }
+    }
+
+    public var warnings: [String] { archive.ignoredSettings }
+
+    /// Fetches credentials and opens the proxy's tunnel. A start waits only briefly for the archive to show that its data is superseded,
+    /// and these round trips must not use up that time. The start's own listing reports any failure.
+    public func prepare() async {
+        let archive = archive
+        guard archive.needsPreparation else { return }
+        let listing = ThreadTask<Bool>(name: "archive") { (try? archive.timelines()) != nil }
+        await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
+            _ = ThreadTask<Void>(name: "archive") {
+                _ = listing.wait(until: Loop.now + Self.preparationLimit)
+                continuation.resume()
+            }
+        }
     }
 
     /// With the newest valid key.

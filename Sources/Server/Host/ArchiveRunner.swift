@@ -39,6 +39,8 @@ final class ArchiveRunner: @unchecked Sendable {
     private var gaps: UInt64 = 0
     private var forks: UInt64 = 0
     private var isStopped = false
+    /// The last one that was logged.
+    private var recordFailure: String?
 
     init(_ store: Store, _ options: ArchiveOptions, in directory: String, log: Logger) {
         keeper = RetentionKeeper(in: directory, on: store.loop, log: log)
@@ -83,7 +85,15 @@ final class ArchiveRunner: @unchecked Sendable {
     private func tick() {
         // Room for the next snapshot, and for as much log.
         options.neighbor.neededBytes = 2 * (engine.node.replica.space.usedBytes + engine.node.replica.space.historyBytes)
+        reportRecordFailure()
         advance()
+    }
+
+    private func reportRecordFailure() {
+        let failure = options.neighbor.recordFailure
+        guard exchange(&recordFailure, with: failure) != failure, let failure else { return }
+        log.warning(
+            "\(failure). Without this file, a restart while the archive is unmounted would begin a new one: check the data directory")
     }
 
     private func advance() {

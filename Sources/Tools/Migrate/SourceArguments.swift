@@ -21,7 +21,8 @@ struct SourceArguments: ParsableArguments {
         guard ArchiveURL.isURL(source) else {
             guard at != nil || atRevision != nil || access.isUsed else { return nil }
             throw UsageError(
-                "--at, --at-revision, --timeline and --archive-key-file need an archive: file:///directory or s3://bucket/prefix")
+                "--at, --at-revision, --timeline, --archive-proxy and --archive-key-file need an archive: file:///directory or s3://bucket/prefix"
+            )
         }
         guard let at else { return atRevision.map(RestoreTarget.revision) ?? .latest }
         guard atRevision == nil else { throw UsageError("use --at or --at-revision, not both") }

@@ -16,6 +16,7 @@ struct Translation {
     static let nativeOnly = [
         "memory", "max-value-size", "snapshot-after", "scrub-period", "audit-log", "audit-data", "trace-endpoint", "trace-sample",
         "enable-faults", "io-threads", "archive", "archive-retention", "archive-interval", "archive-key-file", "archive-restore",
+        "archive-proxy", "archive-proxy-password-file",
         "root-password-file", "reset-root-password", "peer-secret-file", "recovery-choice", "http-names",
     ]
 

@@ -1,3 +1,4 @@
+import ArchiveStores
 import ArgumentParser
 import Base
 import MemberFiles
@@ -24,11 +25,19 @@ struct ArchiveFlags: ParsableArguments {
         completion: .file())
     var archiveKeyFile: String?
 
+    @Option(help: ArgumentHelp("With --archive: reach S3 and STS through this proxy, http://[USER@]HOST:PORT.", valueName: "url"))
+    var archiveProxy: String?
+
+    @Option(help: ArgumentHelp("With --archive-proxy: the file with its user's password.", valueName: "file"), completion: .file())
+    var archiveProxyPasswordFile: String?
+
     @Flag(help: "With --archive and --bootstrap auto: restore the cluster from the archive if every member is empty.")
     var archiveRestore = false
 
     func apply(to options: inout MemberOptions) throws(StartFailure) {
+        let proxy = ProxySettings(url: archiveProxy, passwordFile: archiveProxyPasswordFile)
         guard let archive else {
+            if let flag = proxy.arguments.first { throw .usage("\(flag) requires --archive") }
             guard archiveRetention == nil else { throw .usage("--archive-retention requires --archive") }
             guard archiveInterval == nil else { throw .usage("--archive-interval requires --archive") }
             guard archiveKeyFile == nil else { throw .usage("--archive-key-file requires --archive") }
@@ -42,7 +51,8 @@ struct ArchiveFlags: ParsableArguments {
             throw .usage("--archive-interval must be from 100ms to 1h")
         }
         options.archive = try ArchiveOptions(
-            url: archive, keyFile: archiveKeyFile, retention: retention, interval: interval, dataDirectory: options.dataDirectory)
+            url: archive, keyFile: archiveKeyFile, proxy: proxy, retention: retention, interval: interval,
+            dataDirectory: options.dataDirectory)
         options.archive?.restores = archiveRestore
     }
 }

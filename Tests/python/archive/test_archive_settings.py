@@ -132,6 +132,22 @@ def test_one_url_that_is_other_storage_on_a_follower_is_named(archiving):
         health_says(cluster, f"on {follower.name}: the leader's uploads are not in this member's archive")
 
 
+def test_a_record_of_the_folder_that_cannot_be_written_is_logged_once(archiving):
+    cluster, _ = archiving.cluster(*FAST)
+    record = cluster[0].data / ".archive"
+    cluster.stop()
+    record.unlink()
+    record.mkdir()
+    keys = cluster.resume()
+    keys.put(b"k", b"v")
+    cluster.wait_for_archive()
+    eventually(lambda: f"cannot write {record}" in cluster[0].log(), "the failure is logged")
+    record.rmdir()
+    keys.put(b"k", b"again")
+    eventually(record.is_file, "the record is written")
+    assert cluster[0].log().count("cannot write") == 1
+
+
 def test_a_vanished_folder_is_not_created_again(archiving):
     cluster, keys = archiving.cluster(*FAST, members=2)
     eventually(lambda: all(cluster.status(i)["archive"]["revision"] for i in range(2)), "both members have seen the folder")

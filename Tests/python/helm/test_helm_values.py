@@ -82,7 +82,8 @@ def test_a_parents_values_give_valid_settings_and_render_the_same_every_time(rig
     ("auth.tls.enabled=true", "secureTransport"), ("auth.client.enableAuthentication=true", "secureTransport"),
     ("auth.client.secureTransport=true", "existingSecret"), ("auth.peer.secureTransport=false,auth.peer.existingSecret=x", "auth.peer"),
     ("networkPolicy.ingressNSMatchLabels.a=b", "ingressNSMatchLabels"), ("service.port=80", "2379"),
-    ("archive.restore=true", "archive.url"),
+    ("archive.restore=true", "archive.url"), ("archive.proxy=http://p:1", "archive.url"),
+    ("archive.url=s3://b,archive.proxy=http://me:word@p:1", "Put a password"), ("archive.url=s3://b,archive.proxySecret=s", "set both"),
     ("archive.url=file:///bitnami/etcd", "s3://"), ("forceNewClusterOn=db-swiftwater-0", "set recoveryChoice"),
     ("extraEnvVars[0].name=ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD"),
     ("extraEnvVars[0].name=ETCD_FORCE_NEW_CLUSTER", "FORCE_NEW_CLUSTER"),
@@ -90,6 +91,16 @@ def test_a_parents_values_give_valid_settings_and_render_the_same_every_time(rig
     ("extraEnvVarsSecret=x", "extraEnvVarsSecret"), ("preUpgradeJob.enabled=false", "preUpgradeJob")])
 def test_a_value_that_cannot_be_honoured_fails_the_rendering(rig, value, named):
     assert named in rig.run(program("helm"), "template", "db", CHART, "--set", value, status=1).stderr
+
+
+def test_the_archives_proxy_reaches_the_members(rig):
+    archive = {"url": "s3://b/p?credentials=instance&kms-key=alias/a", "proxy": "http://me@proxy:3128", "proxySecret": "word"}
+    members = render(rig, values={"archive": archive})["StatefulSet", "db-swiftwater"]
+    found, pod = variables(members), members["spec"]["template"]["spec"]
+    assert (found["SWIFTWATER_ARCHIVE"], found["SWIFTWATER_ARCHIVE_PROXY"]) == (archive["url"], archive["proxy"])
+    (volume,) = [each for each in pod["volumes"] if each.get("secret", {}).get("secretName") == "word"]
+    (folder,) = [each["mountPath"] for each in pod["containers"][0]["volumeMounts"] if each["name"] == volume["name"]]
+    assert found["SWIFTWATER_ARCHIVE_PROXY_PASSWORD_FILE"] == f"{folder}/{volume['secret']['items'][0]['path']}"
 
 
 TLS = "auth.client.secureTransport=true,auth.client.existingSecret=a"

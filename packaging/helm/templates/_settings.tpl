@@ -63,6 +63,12 @@ SWIFTWATER_ARCHIVE_RESTORE: {{ quote $archive.restore }}
 SWIFTWATER_ARCHIVE_RETENTION: {{ quote $archive.retention }}
 SWIFTWATER_ARCHIVE_INTERVAL: {{ quote $archive.interval }}
 {{- end }}
+{{- with $archive.proxy }}
+SWIFTWATER_ARCHIVE_PROXY: {{ quote . }}
+{{- end }}
+{{- if $archive.proxySecret }}
+SWIFTWATER_ARCHIVE_PROXY_PASSWORD_FILE: /etc/swiftwater/archive-proxy/password
+{{- end }}
 {{- if $archive.keySecret }}
 SWIFTWATER_ARCHIVE_KEY_FILE: /etc/swiftwater/archive-key/archive.key
 {{- end }}
@@ -81,6 +87,9 @@ client: {secretName: {{ quote . }}}
 peer: {secretName: {{ tpl .Values.auth.peer.existingSecret . | quote }}}
 {{- else if .Values.auth.peer.secureTransport }}
 peer: {secretName: {{ include "swiftwater.fullname" . }}-peers, items: [{key: token, path: token}]}
+{{- end }}
+{{- with .Values.archive.proxySecret }}
+archive-proxy: {secretName: {{ quote . }}, items: [{key: password, path: password}]}
 {{- end }}
 {{- with .Values.archive.keySecret }}
 archive-key: {secretName: {{ quote . }}, items: [{key: archive.key, path: archive.key}]}

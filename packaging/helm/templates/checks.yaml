@@ -45,6 +45,16 @@
 {{- if and (not (or $archive.url $archive.existingClaim)) (or $archive.restore $archive.keySecret $archive.credentialsSecret) -}}
 {{- fail "the archive's settings need archive.url or archive.existingClaim" -}}
 {{- end -}}
+{{- $proxy := $archive.proxy | default "" -}}
+{{- if and $proxy (not $archive.url) -}}
+{{- fail "archive.proxy needs archive.url" -}}
+{{- end -}}
+{{- if not (regexMatch "^(https?://([^:@/]+@)?[^@/]+:[0-9]+/?)?$" $proxy) -}}
+{{- fail "archive.proxy must be http://[USER@]HOST:PORT. Put a password in the secret that archive.proxySecret names" -}}
+{{- end -}}
+{{- if ne (contains "@" $proxy) (not (empty $archive.proxySecret)) -}}
+{{- fail "set both a user in archive.proxy and archive.proxySecret, or neither" -}}
+{{- end -}}
 {{- if and .Values.persistence.accessMode (not (has .Values.persistence.accessMode .Values.persistence.accessModes)) -}}
 {{- fail "persistence.accessMode has no effect: set persistence.accessModes" -}}
 {{- end -}}

@@ -32,8 +32,15 @@ struct AWSProfile: Sendable {
         return settings["s3.endpoint_url"] ?? profile["endpoint_url"]
     }
 
+    /// The domain of each partition, by the start of its regions' names, as in botocore's partitions.json.
+    private static let partitions = [
+        "cn-": "amazonaws.com.cn", "eusc-": "amazonaws.eu", "us-iso-": "c2s.ic.gov", "us-isob-": "sc2s.sgov.gov",
+        "eu-isoe-": "cloud.adc-e.uk", "us-isof-": "csp.hci.ic.gov",
+    ]
+
     static func amazon(_ service: String, in region: String) -> String {
-        "https://\(service).\(region).amazonaws.com" + (region.hasPrefix("cn-") ? ".cn" : "")
+        let domain = partitions.first { region.hasPrefix($0.key) }?.value ?? "amazonaws.com"
+        return "https://\(service).\(region).\(domain)"
     }
 
     /// Whether a key is given, even in part.
@@ -53,10 +60,12 @@ struct AWSProfile: Sendable {
     func credentials() throws(ArchiveError) -> Credentials {
         let values = try keyParts()
         guard let id = values[0], let secret = values[1] else {
-            throw ArchiveError(
-                .usage,
-                "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add them to [\(name)] in "
-                    + (credentialsFile ?? "the file named by AWS_SHARED_CREDENTIALS_FILE"))
+            let file = credentialsFile ?? "the file named by AWS_SHARED_CREDENTIALS_FILE"
+            let remedies = [
+                "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add them to [\(name)] in \(file)",
+                "To use the role of an EC2 instance, add ?credentials=instance to the URL",
+            ]
+            throw ArchiveError(.usage, (remedies + ignoredSources).joined(separator: ". "))
         }
         guard (id + (values[2] ?? "")).fitsHeader else {
             throw ArchiveError(.usage, "the S3 access key ID or session token contains characters that are not printable ASCII")
@@ -64,13 +73,13 @@ struct AWSProfile: Sendable {
         return Credentials(id: id, secret: secret, token: values[2])
     }
 
-    private var name: String { variable("AWS_PROFILE") ?? variable("AWS_DEFAULT_PROFILE") ?? "default" }
+    var name: String { variable("AWS_PROFILE") ?? variable("AWS_DEFAULT_PROFILE") ?? "default" }
     private var credentialsFile: String? { variable("AWS_SHARED_CREDENTIALS_FILE") ?? variable("HOME").map { "\($0)/.aws/credentials" } }
     private var configFile: String? { variable("AWS_CONFIG_FILE") ?? variable("HOME").map { "\($0)/.aws/config" } }
 
     func variable(_ name: String) -> String? { environment(name).map(\.trimmed).flatMap { $0.isEmpty ? nil : $0 } }
 
-    private func profile() throws(ArchiveError) -> [String: String] {
+    func profile() throws(ArchiveError) -> [String: String] {
         let config = Self.settings(in: try text(of: configFile), sections: ["profile \(name)"] + (name == "default" ? [name] : []))
         return config.merging(Self.settings(in: try text(of: credentialsFile), sections: [name])) { $1 }
     }

@@ -3,8 +3,8 @@ import Base
 import Files
 import Glibc
 
-/// A server that issues temporary credentials. Only variables name one: no metadata address is a default.
-struct CredentialService: Sendable {
+/// STS or a container's agent. Only variables name one: no metadata address is a default.
+struct CredentialService: CredentialSource {
     private enum Kind {
         /// docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRoleWithWebIdentity.html
         case webIdentity(role: String, session: String)
@@ -19,9 +19,12 @@ struct CredentialService: Sendable {
     private let url: String
     /// Read for every request, because the kubelet replaces it.
     private let tokenFile: String?
+    /// Only for STS. A container's agent is always asked directly.
+    private let route: Route
 
     /// Nil if no variable asks for one. Contacts nobody.
-    init?(_ profile: AWSProfile, region: String) throws(ArchiveError) {
+    init?(_ profile: AWSProfile, region: String, route: Route) throws(ArchiveError) {
+        self.route = route
         if let file = profile.variable("AWS_WEB_IDENTITY_TOKEN_FILE") {
             guard let role = profile.variable("AWS_ROLE_ARN") else {
                 throw ArchiveError(.usage, "AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN")
@@ -67,39 +70,24 @@ struct CredentialService: Sendable {
         return token
     }
 
-    /// Blocks. `expiry` is in milliseconds since 1970.
-    func fetch(_ pool: CurlPool) throws(ArchiveError) -> (credentials: AWSProfile.Credentials, expiry: UInt64) {
+    func fetch(_ pool: CurlPool) throws(ArchiveError) -> IssuedCredentials {
         let response = ask(pool, token: try token())
-        guard response.status != 0 else {
-            throw ArchiveError(.unavailable, "cannot reach \(server) for S3 credentials: \(response.reason)")
-        }
-        let json = try? JSONText(reading: response.body)
-        func field(_ name: String) -> String? {
-            if case .string(let text)? = json?[name] { text } else { S3XML(response.body)[name]?.trimmed }
-        }
-        guard response.status == 200 else {
-            // The Pod Identity agent explains in plain text, and ECS's in JSON with other names.
-            let plain = String(decoding: response.body.array.prefix(300), as: UTF8.self).trimmed
-            let message = field("Message") ?? field("message") ?? (plain.first.map("<{".contains) == false ? plain : nil)
-            let said = [field("Code") ?? field("code") ?? "HTTP \(response.status)", message].compactMap { $0 }.joined(separator: ": ")
-            let mayPass = response.status >= 429 || ["IDPCommunicationError", "InvalidIdentityToken", "Throttling"].contains(field("Code"))
-            throw ArchiveError(mayPass ? .unavailable : .denied, "\(server) issued no S3 credentials: \(said.printable)")
-        }
-        guard let id = field("AccessKeyId"), let secret = field("SecretAccessKey"), let session = field("SessionToken") ?? field("Token"),
-            (id + session).fitsHeader, let expiry = try? WallTime.parse(field("Expiration") ?? "")
-        else { throw ArchiveError(.unavailable, "\(server) sent malformed S3 credentials") }
-        return (AWSProfile.Credentials(id: id, secret: secret, token: session), expiry)
+        guard response.status == 0 else { return try IssuedCredentials(response, from: server) }
+        let target = "\(server) for S3 credentials"
+        if case .container = kind { throw ArchiveError(.unavailable, "cannot reach \(target): \(response.reason)") }
+        throw ArchiveError(.unavailable, route.explain(response, from: target))
     }
 
     private func ask(_ pool: CurlPool, token: String?) -> CurlPool.Response {
         switch kind {
-        case .container: return pool.perform("GET", url, headers: token.map { ["Authorization: \($0)"] } ?? [], body: Bytes(), patience: 5)
+        case .container:
+            return pool.perform("GET", url, headers: token.map { ["Authorization: \($0)"] } ?? [], body: Bytes(), patience: 5, via: nil)
         case .webIdentity(let role, let session):
             let form =
                 "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=\(S3Client.escaped(role))"
                 + "&RoleSessionName=\(S3Client.escaped(session))&WebIdentityToken=\(S3Client.escaped(token ?? ""))"
             let headers = ["Content-Type: application/x-www-form-urlencoded", "Expect:"]
-            return pool.perform("POST", url, headers: headers, body: Bytes(utf8: form), patience: 10)
+            return pool.perform("POST", url, headers: headers, body: Bytes(utf8: form), patience: 10, via: route.proxy)
         }
     }
 }

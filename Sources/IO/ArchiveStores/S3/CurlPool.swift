@@ -14,6 +14,9 @@ final class CurlPool: Sendable {
         var error: String
         /// Empty without that header.
         var contentRange = ""
+        /// The proxy's response to CONNECT, or 0.
+        var tunnelStatus = 0
+        var hasTimedOut = false
     }
 
     private static let loadFailure = swiftwater_curl_load().map { String(cString: $0) }
@@ -30,19 +33,23 @@ final class CurlPool: Sendable {
 
     deinit { idle.withLock { for session in $0 { swiftwater_curl_close(UnsafeMutableRawPointer(bitPattern: session)) } } }
 
-    /// `patience`: seconds without progress.
-    func perform(_ method: String, _ url: String, headers: [String], body: Bytes, patience: Int) -> Response {
+    /// `patience`: seconds without progress. `timeout`: seconds in all, or 0 for no limit.
+    func perform(_ method: String, _ url: String, headers: [String], body: Bytes, patience: Int, timeout: Int = 0, via proxy: Proxy?)
+        -> Response
+    {
         guard let session = idle.withLock({ $0.popLast() }).flatMap(UnsafeMutableRawPointer.init(bitPattern:)) ?? swiftwater_curl_open()
         else { return Response(status: 0, body: Bytes(), etag: "", error: "libcurl cannot begin a session") }
         defer { idle.withLock { $0.append(UInt(bitPattern: session)) } }
-        let texts = [method, url, caFile].map { $0.flatMap { strdup($0) } }
+        let strings: [String?] = [method, url, caFile, proxy?.url, proxy?.user, proxy?.password]
+        let texts = strings.map { $0.flatMap { strdup($0) } }
         var response = swiftwater_http_response()
         defer { for pointer in texts + [response.body] { free(pointer) } }
         headers.map { "\($0)\0" }.joined().withCString { headers in
             body.withUnsafeBytes { body in
                 var request = swiftwater_http_request(
                     method: texts[0], url: texts[1], headers: headers, body: body.baseAddress, body_size: body.count, ca_file: texts[2],
-                    patience: patience, response_limit: Self.responseLimit)
+                    proxy: texts[3], proxy_user: texts[4], proxy_password: texts[5], patience: patience, timeout: timeout,
+                    response_limit: Self.responseLimit)
                 swiftwater_curl_perform(session, &request, &response)
             }
         }
@@ -50,7 +57,8 @@ final class CurlPool: Sendable {
         return Response(
             status: response.status, body: Bytes(copying: UnsafeRawBufferPointer(start: response.body, count: response.body_size)),
             etag: withUnsafeBytes(of: response.etag, text), error: withUnsafeBytes(of: response.error, text),
-            contentRange: withUnsafeBytes(of: response.content_range, text))
+            contentRange: withUnsafeBytes(of: response.content_range, text), tunnelStatus: response.tunnel_status,
+            hasTimedOut: response.has_timed_out)
     }
 }
 
@@ -70,6 +78,8 @@ extension CurlPool.Response {
         if let size = numbers[2], last < min(size, range.upperBound) - 1 { return nil }
         return body[range.lowerBound - first..<min(range.upperBound - first, body.count)]
     }
+
+    var text: String { String(decoding: body.array, as: UTF8.self).trimmed }
 
     /// Why there was no response. Without curl's "after 3 ms", so that the log sees a repetition.
     var reason: String {

@@ -18,6 +18,8 @@ struct S3Client: Sendable {
         var patience = 10
         /// S3's error codes that the caller handles itself.
         var expected: [String] = []
+        /// A put, or the start of a multipart upload. S3 refuses the encryption headers on other requests.
+        var createsObject = false
     }
 
     private let scheme: String
@@ -29,9 +31,18 @@ struct S3Client: Sendable {
     /// Nil: the profile has the credentials.
     private let temporary: TemporaryCredentials?
     private let pool: CurlPool
+    private let route: Route
+    private let kmsKey: String?
+    /// A sentence for each AWS setting that is set, but has no effect.
+    let ignoredSettings: [String]
 
-    init(bucket: String, parameters: [String: String], _ profile: AWSProfile) throws(ArchiveError) {
+    /// Whether the first request must wait for credentials or a tunnel.
+    var needsPreparation: Bool { temporary != nil || route.proxy != nil }
+
+    init(bucket: String, parameters: [String: String], proxy: Proxy?, _ profile: AWSProfile) throws(ArchiveError) {
         self.profile = profile
+        route = Route(proxy: proxy, profile)
+        kmsKey = parameters["kms-key"]
         region =
             if let given = parameters["region"] { given } else {
                 try profile.setting("region", variables: ["AWS_REGION", "AWS_DEFAULT_REGION"]) ?? "us-east-1"
@@ -40,19 +51,24 @@ struct S3Client: Sendable {
             throw ArchiveError(.usage, "'\(region)' is not an S3 region")
         }
         let custom = if let given = parameters["endpoint"] { Optional(given) } else { try profile.endpoint() }
-        let endpoint = custom ?? AWSProfile.amazon("s3", in: region)
-        scheme = endpoint.prefix { $0 != ":" }.lowercased()
-        let steps = endpoint.dropFirst(scheme.count + 3).split(separator: "/")
-        guard ArchiveURL.isURL(endpoint), scheme == "http" || scheme == "https", let server = steps.first,
-            steps.joined().allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-._:[]".contains($0)) })
-        else { throw ArchiveError(.usage, "the S3 endpoint must be http://HOST[:PORT] or https://HOST[:PORT]") }
+        guard let endpoint = Endpoint(custom ?? AWSProfile.amazon("s3", in: region)) else {
+            throw ArchiveError(.usage, "the S3 endpoint must be http://HOST[:PORT] or https://HOST[:PORT]")
+        }
+        scheme = endpoint.scheme
         // A bucket with a dot would not match the certificate of AWS.
         let style = parameters["style"] ?? (custom == nil && !bucket.contains(".") ? "virtual" : "path")
         guard style == "virtual" || style == "path" else { throw ArchiveError(.usage, "the S3 style must be path or virtual") }
-        host = style == "virtual" ? "\(bucket).\(server)" : String(server)
-        path = (steps.dropFirst() + (style == "path" ? [bucket[...]] : [])).map { "/\($0)" }.joined()
-        temporary = if try profile.hasKey() { nil } else { try CredentialService(profile, region: region).map(TemporaryCredentials.init) }
-        if temporary == nil { _ = try profile.credentials() }
+        host = style == "virtual" ? "\(bucket).\(endpoint.server)" : endpoint.server
+        path = endpoint.path + (style == "path" ? "/\(bucket)" : "")
+        if parameters["credentials"] == "instance" {
+            temporary = TemporaryCredentials(try InstanceRole(profile))
+        } else if try !profile.hasKey(), let service = try CredentialService(profile, region: region, route: route) {
+            temporary = TemporaryCredentials(service)
+        } else {
+            temporary = nil
+            _ = try profile.credentials()
+        }
+        ignoredSettings = profile.ignoredSources + (custom == nil ? profile.ignoredEndpoints : [])
         pool = try CurlPool(caFile: try profile.setting("ca_bundle", variables: ["AWS_CA_BUNDLE"]))
     }
 
@@ -78,11 +94,12 @@ struct S3Client: Sendable {
                 continue
             }
             var headers = try Self.signedHeaders(
-                request.method, host: host, path: path, query: query, bodySum: bodySum, md5: md5, region: region, credentials,
-                at: UInt64(time(nil)) * 1_000)
+                request.method, host: host, path: path, query: query, bodySum: bodySum, md5: md5,
+                kmsKey: request.createsObject ? kmsKey : nil, region: region, credentials, at: UInt64(time(nil)) * 1_000)
             headers += ["User-Agent: swiftwater", "Content-Type: application/octet-stream", "Expect:"]
             if let range = request.range { headers.append("Range: bytes=\(range.lowerBound)-\(range.upperBound - 1)") }
-            let response = pool.perform(request.method, url, headers: headers, body: request.body, patience: request.patience)
+            let response = pool.perform(
+                request.method, url, headers: headers, body: request.body, patience: request.patience, via: route.proxy)
             // The end of a multipart upload may fail after its status was sent.
             let isSuccess = 200..<300 ~= response.status
             let error = isSuccess && request.method != "POST" ? nil : S3XML(response.body).all("Error").first
@@ -91,17 +108,21 @@ struct S3Client: Sendable {
             if request.expected.contains(code) { return (response, code) }
             let mayPass =
                 [0, 200, 408, 429, 500, 502, 503, 504].contains(response.status) || ["RequestTimeout", "BadDigest"].contains(code)
-            let isStale = temporary != nil && ["ExpiredToken", "InvalidToken", "InvalidAccessKeyId"].contains(code)
-            if isStale { temporary?.discard() }
-            guard mayPass || isStale, attempt < request.attempts else { throw failure(response, error) }
+            let isStale = temporary != nil && ["ExpiredToken", "InvalidToken", "InvalidTokenId", "InvalidAccessKeyId"].contains(code)
+            if isStale { temporary?.discard(credentials) }
+            guard mayPass || isStale, attempt < request.attempts else { throw failure(of: request, response, error) }
             pause()
         }
     }
 
-    private func failure(_ response: CurlPool.Response, _ error: S3XML?) -> ArchiveError {
-        guard response.status != 0 else { return ArchiveError(.unavailable, "cannot reach \(scheme)://\(host): \(response.reason)") }
+    private func failure(of request: Request, _ response: CurlPool.Response, _ error: S3XML?) -> ArchiveError {
+        guard response.status != 0 else { return ArchiveError(.unavailable, route.explain(response, from: "\(scheme)://\(host)")) }
         let said = [error?["Code"] ?? "HTTP \(response.status)", error?["Message"]].compactMap { $0 }.joined(separator: ": ").printable
-        if response.status == 401 || response.status == 403 { return ArchiveError(.denied, "\(host) refused the credentials: \(said)") }
+        if response.status == 401 || response.status == 403 {
+            let mayNeedKey = request.createsObject && kmsKey == nil && error?["Code"] == "AccessDenied"
+            let hint = mayNeedKey ? " (if the bucket's policy demands a KMS key, add ?kms-key=ID to the URL)" : ""
+            return ArchiveError(.denied, "\(host) refused the credentials: \(said)\(hint)")
+        }
         let hint = 300..<400 ~= response.status ? " (redirects are not followed: check the region, now \(region))" : ""
         return ArchiveError(error?["Code"] == "NoSuchBucket" ? .notHeld : .unavailable, "\(host) answered \(said)\(hint)")
     }
@@ -109,14 +130,17 @@ struct S3Client: Sendable {
     /// Signature version 4 (docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html). libcurl's own cannot sign for S3
     /// before 7.87, and supported distributions have older ones.
     static func signedHeaders(
-        _ method: String, host: String, path: String, query: String, bodySum: String, md5: String?, region: String,
-        _ credentials: AWSProfile.Credentials,
-        at wallMs: UInt64
+        _ method: String, host: String, path: String, query: String, bodySum: String, md5: String?, kmsKey: String?, region: String,
+        _ credentials: AWSProfile.Credentials, at wallMs: UInt64
     ) throws(ArchiveError) -> [String] {
         let time = WallTime.text(wallMs).prefix(19).filter { $0 != "-" && $0 != ":" } + "Z"
         var headers = [("host", host), ("x-amz-content-sha256", bodySum), ("x-amz-date", time)]
         if let md5 { headers.insert(("content-md5", md5), at: 0) }
         if let token = credentials.token { headers.append(("x-amz-security-token", token)) }
+        if let kmsKey {
+            headers.append(("x-amz-server-side-encryption", "aws:kms"))
+            headers.append(("x-amz-server-side-encryption-aws-kms-key-id", kmsKey))
+        }
         let names = headers.map(\.0).joined(separator: ";")
         let canonical = [method, path, query, headers.map { "\($0):\($1)\n" }.joined(), names, bodySum].joined(separator: "\n")
         let steps = [String(time.prefix(8)), region, "s3", "aws4_request"]

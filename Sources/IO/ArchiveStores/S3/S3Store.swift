@@ -12,7 +12,7 @@ struct S3Store: ObjectStore {
     /// An upload that began so long ago is abandoned.
     private static let draftLifeMs: UInt64 = 86_400_000
 
-    private let client: S3Client
+    let client: S3Client
     private let prefix: String
 
     init(_ client: S3Client, prefix: String) { (self.client, self.prefix) = (client, prefix) }
@@ -76,8 +76,9 @@ struct S3Store: ObjectStore {
         }
         let key = prefix + path
         var part = try nextPart()
-        guard !pending.isEmpty else { return _ = try client.send(.init(method: "PUT", key: key, body: part)) }
-        guard let id = S3XML(try client.send(.init(method: "POST", key: key, query: ["uploads": ""])).response.body)["UploadId"] else {
+        guard !pending.isEmpty else { return _ = try client.send(.init(method: "PUT", key: key, body: part, createsObject: true)) }
+        let start = S3Client.Request(method: "POST", key: key, query: ["uploads": ""], createsObject: true)
+        guard let id = S3XML(try client.send(start).response.body)["UploadId"] else {
             throw ArchiveError(.unavailable, "the server did not begin a multipart upload")
         }
         do throws(ArchiveError) {

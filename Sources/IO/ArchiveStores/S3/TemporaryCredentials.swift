@@ -1,4 +1,6 @@
 import Archive
+import Base
+import EventLoop
 import Glibc
 import Synchronization
 
@@ -6,36 +8,67 @@ import Synchronization
 final class TemporaryCredentials: Sendable {
     private struct Held {
         let credentials: AWSProfile.Credentials
-        /// In milliseconds since 1970.
-        let expiry: UInt64
-        var renewal: UInt64
+        var expiry: Instant
+        var renewal: Instant
+        /// The earliest renewal after S3 has rejected them.
+        let replacement: Instant
     }
 
-    private static let retryMs: UInt64 = 60_000
+    private struct State {
+        var held: Held?
+        /// A request that failed is not repeated for as long as it took, so that threads and retries do not each wait for a timeout.
+        var failure: (error: ArchiveError, until: Instant)?
+    }
 
-    private let service: CredentialService
-    private let held = Mutex<Held?>(nil)
+    /// The metadata service repeats the same credentials until shortly before they expire, and during its own outages even afterwards.
+    private static let leastPause = Interval.seconds(1)
+    private static let retryPause = Interval.seconds(60)
 
-    init(_ service: CredentialService) { self.service = service }
+    private let source: any CredentialSource
+    private let state = Mutex(State())
+
+    init(_ source: any CredentialSource) { self.source = source }
 
     /// Blocks while any thread renews them.
     func current(_ pool: CurlPool) throws(ArchiveError) -> AWSProfile.Credentials {
-        try held.withLock { held throws(ArchiveError) in
-            let now = UInt64(time(nil)) * 1_000
-            if let held, now < held.renewal { return held.credentials }
+        try state.withLock { state throws(ArchiveError) in
+            let began = Loop.now
+            if let held = state.held, began < held.renewal { return held.credentials }
+            if let failure = state.failure, began < failure.until { throw failure.error }
             do throws(ArchiveError) {
-                let (credentials, expiry) = try service.fetch(pool)
-                held = Held(credentials: credentials, expiry: expiry, renewal: (now + expiry) / 2)
-                return credentials
+                let issued = try source.fetch(pool)
+                state.held = Self.hold(issued, after: state.held?.credentials)
+                return issued.credentials
             } catch {
-                guard var old = held, now < old.expiry else { throw error }
-                old.renewal = min(now + Self.retryMs, (now + old.expiry) / 2)
-                held = old
+                let now = Loop.now
+                guard var old = state.held, now < old.expiry else {
+                    state.failure = (error, now + (now - began))
+                    throw error
+                }
+                old.renewal = now + min(Self.retryPause, (old.expiry - now) / 2)
+                state.held = old
                 return old.credentials
             }
         }
     }
 
-    /// S3 has rejected them, so the next request fetches new ones.
-    func discard() { held.withLock { $0 = nil } }
+    private static func hold(_ issued: IssuedCredentials, after previous: AWSProfile.Credentials?) -> Held {
+        let now = Loop.now
+        let wallMs = UInt64(time(nil)) * 1_000
+        let life = min(Interval.milliseconds(max(issued.expiry, wallMs) - wallMs), .days(1))
+        // S3 decides whether credentials have expired, and this machine's clock may be ahead.
+        let pause = life == .zero ? retryPause : max(life / 2, leastPause)
+        let replacement = issued.credentials == previous ? now + leastPause : now
+        return Held(credentials: issued.credentials, expiry: now + life, renewal: now + pause, replacement: replacement)
+    }
+
+    /// S3 has rejected them, so they count as expired.
+    func discard(_ rejected: AWSProfile.Credentials) {
+        state.withLock { state in
+            guard var held = state.held, held.credentials == rejected else { return }
+            held.expiry = .zero
+            held.renewal = held.replacement
+            state.held = held
+        }
+    }
 }

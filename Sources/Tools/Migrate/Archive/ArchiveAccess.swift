@@ -11,13 +11,24 @@ import Platform
 struct ArchiveAccess: ParsableArguments {
     @Option(help: ArgumentHelp("The key of an encrypted archive. Default: SWIFTWATER_ARCHIVE_KEY_FILE.", valueName: "FILE"))
     var archiveKeyFile: String?
+    @Option(help: ArgumentHelp("The proxy for S3, http://[USER@]HOST:PORT. Default: SWIFTWATER_ARCHIVE_PROXY.", valueName: "URL"))
+    var archiveProxy: String?
+    @Option(help: ArgumentHelp("The password of the proxy's user. Default: SWIFTWATER_ARCHIVE_PROXY_PASSWORD_FILE.", valueName: "FILE"))
+    var archiveProxyPasswordFile: String?
     @Option(help: ArgumentHelp("The timeline or cluster ID to use, if the archive has several.", valueName: "NAME")) var timeline: String?
 
-    var isUsed: Bool { archiveKeyFile != nil || timeline != nil }
+    /// Without the variables.
+    var proxy: ProxySettings { ProxySettings(url: archiveProxy, passwordFile: archiveProxyPasswordFile) }
+    var isUsed: Bool { archiveKeyFile != nil || timeline != nil || !proxy.arguments.isEmpty }
 
     func open(_ url: String, in program: Program) throws(ArchiveError) -> Archive {
         let keyFile = archiveKeyFile ?? program.environment("SWIFTWATER_ARCHIVE_KEY_FILE").flatMap { $0.isEmpty ? nil : $0 }
-        return try ArchiveURL(url).open(keyFile: keyFile)
+        let proxy = ProxySettings(
+            url: archiveProxy ?? program.environment("SWIFTWATER_ARCHIVE_PROXY"),
+            passwordFile: archiveProxyPasswordFile ?? program.environment("SWIFTWATER_ARCHIVE_PROXY_PASSWORD_FILE"))
+        let archive = try ArchiveURL(url).open(keyFile: keyFile, proxy: proxy)
+        for setting in archive.ignoredSettings { writeErrors("warning: \(setting)\n") }
+        return archive
     }
 
     /// Replays the archive up to `target`, with a progress bar. `lastMs` is the time of the timeline's end, which may be later.

@@ -13,8 +13,9 @@ struct ArchiveArguments: ParsableCommand {
               swiftwater archive status URL     the spans that can be restored
               swiftwater archive verify URL     also read and check every object
 
-            URL is file:///directory or s3://bucket/prefix. S3 takes the usual AWS_ variables and credentials file. Neither command \
-            needs a running cluster, and status needs no key. Both exit with 65 if they find an object missing or damaged. A gap, \
+            URL is file:///directory or s3://bucket/prefix. S3 takes the usual AWS_ variables and credentials file, or the \
+            role of an EC2 instance with ?credentials=instance. Neither command needs a running cluster, and status needs no key. \
+            Both exit with 65 if they find an object missing or damaged. A gap, \
             which an outage of the archive can leave, is shown but is no error. verify exits with 2 if the newest timeline is \
             under another key.
             """)

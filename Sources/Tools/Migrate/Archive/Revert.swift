@@ -1,4 +1,5 @@
 import Archive
+import ArchiveStores
 import ArgumentParser
 import Base
 import CLI
@@ -62,7 +63,7 @@ extension RevertArguments: Tool {
     func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
         let target = if let revision = UInt64(to) { RestoreTarget.revision(revision) } else { try RestoreTarget(time: to, of: "--to") }
         guard target != .revision(0) else { throw UsageError("--to: revisions start at 1") }
-        guard from != nil || !access.isUsed else { throw UsageError("--archive-key-file and --timeline require --from") }
+        guard from != nil || !access.isUsed else { throw UsageError("--archive-proxy, --archive-key-file and --timeline require --from") }
         guard !exact || !isPrefix else { throw UsageError("use --exact or --prefix, not both") }
         let layout = KubernetesLayout(prefix: kubernetesPrefix ?? KubernetesLayout.defaultPrefix)
         let rules = KubernetesRevert(layout: layout, namespace: kubernetesNamespace, replacesRecreated: replaceRecreated)
@@ -118,6 +119,7 @@ extension RevertArguments: Tool {
             ("--kubernetes-prefix", kubernetesPrefix),
         ]
         for case (let name, let value?) in options { words += [name, value] }
+        words += access.proxy.arguments
         if includeLeased { words.append("--include-leased") }
         if skipClusterChecks { words.append("--skip-cluster-checks") }
         words += (withoutLeases ? ["--without-leases"] : []) + (replaceRecreated ? ["--replace-recreated"] : []) + scope.arguments
