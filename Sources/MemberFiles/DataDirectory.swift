@@ -92,7 +92,7 @@ package struct DataDirectory: Sendable {
         let removed = RemovedData(in: survey.root)
         switch parting {
         case .hold(let record): save(record, log: log)
-        case .setAside(let member, _): try removed.mark(member)
+        case .setAside(let member, _, let destination): try removed.mark(member, then: destination.map { .follow($0) })
         case .follow(let member, let destination): try removed.mark(member, then: .follow(destination))
         case .rebuild(let member, let record, let spendsForce):
             try RebuiltData(in: survey.root).finishDraft(record, layout: layout, spendsForce: spendsForce)

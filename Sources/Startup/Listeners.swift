@@ -6,6 +6,7 @@ import Logging
 import MemberFiles
 import Node
 import Server
+import Start
 import TLS
 
 /// Opens a member's listeners, each with its role and its TLS.
@@ -29,7 +30,8 @@ struct Listeners {
         if let own = given.selfSignedForPeers { options.listeners.peerCredentials = try own.load("peer", in: directory, for: given.peers) }
         guard let secret = given.peerSecret else { return }
         let listed = options.founders.filter { $0.name == options.name ?? "n1" }.flatMap(\.endpoints) + options.membership.peerURLs
-        let addresses = listed.map { HostPort($0.endpointAddress) } + given.peers.map(\.address) + [options.advertise]
+        let group = options.membership.start == .auto ? options.join : nil
+        let addresses = listed.map { HostPort($0.endpointAddress) } + given.peers.map(\.address) + [options.advertise, group]
         options.listeners.peerCredentials = try secret.load(
             in: directory, for: addresses.compactMap { $0?.host }, on: server.loop, log: log)
     }

@@ -80,7 +80,10 @@ struct Command: ParsableCommand {
             valueName: "host[:port],…"))
     var httpNames: String?
 
-    @Option(help: ArgumentHelp("Join an existing cluster through the member at this address.", valueName: "host:port"))
+    @Option(
+        help: ArgumentHelp(
+            "Join an existing cluster through the member at this address. With --bootstrap auto: a DNS name or load balancer for all "
+                + "members.", valueName: "host:port"))
     var join: HostPort?
 
     @Flag(help: "With --join: replicate data and serve reads, but never vote.")

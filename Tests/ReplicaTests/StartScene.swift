@@ -146,7 +146,7 @@ struct StartScene {
                 case .greet(let call, _): events.append(.answered(call, answer(at: Int(HostPort(call.endpoint)?.port ?? 0))))
                 case .list where archived != nil || archiveFailure != nil:
                     events.append(.listed(ArchiveAnswer(cluster: 1, relatives: archived, failure: archiveFailure ?? "")))
-                case .list: break
+                case .list, .resolve: break
                 case .report(let note): notes.append(note)
                 case .repair: events.append(.repairing(isStuck: true))
                 }

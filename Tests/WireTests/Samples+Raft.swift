@@ -23,6 +23,7 @@ extension Random {
         hello.archive = archive
         let access = AccessSettings(rawValue: number())
         hello.access = access
+        hello.targetVoters = Int(UInt16(truncatingIfNeeded: number()))
         let archiveFields: [String: Any] = [
             "url": archive.url, "key_id": archive.keyID, "retention_ms": json(archive.retentionMs),
             "interval_ms": json(archive.intervalMs), "restores": archive.restores, "first_upload": json(archive.firstUpload.rawValue),
@@ -34,6 +35,7 @@ extension Random {
             "name": hello.name, "address": hello.address,
             "version": hello.version, "founders": hello.founders, "feature_level": json(hello.featureLevel.rawValue),
             "removed": hello.isReceiverRemoved, "archive": archiveFields, "access": ["flags": json(access.rawValue)],
+            "target_voters": hello.targetVoters,
         ]
         return Sample(
             pick(["HelloRequest", "HelloResponse"]), codec.encode(hello), merged(fields, json(hello.configuration))

@@ -156,6 +156,8 @@
     case replacedWithoutQuorum = "replaced-without-quorum"
     case emptyMajorityFounds = "empty-majority-founds"
     case foundsOverArchive = "founds-over-archive"
+    case removalLeavesTooFew = "removal-leaves-too-few"
+    case joinerFounds = "joiner-founds"
 
     // Starting
     case usersAreNoData = "users-are-no-data"

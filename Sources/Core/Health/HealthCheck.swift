@@ -28,6 +28,8 @@ public struct HealthCheck: Sendable {
     public var isMirror = false
     public var hasLostMirror = false
     public var hasLossyLink = false
+    /// The `--voters` that applies, or 0. Nil without `--bootstrap auto`.
+    public var targetVoters: Int?
     /// Why its start does not let it serve.
     public var obstacle: String?
     /// Names the members of other clusters that answer in the place of this one's, unless all of them are held.
@@ -159,7 +161,7 @@ public struct HealthCheck: Sendable {
         }
         if !problems.isEmpty {
             // A follower does not know how many of the other voters keep up.
-            let advice = [service] + (isLeader ? [margin] : []) + steps
+            let advice = [service] + (isLeader ? [margin] + steps + removals : steps)
             return ClusterHealth(.degraded, hasFullDisk ? .diskFull : .degraded, facts, advice, priority)
         }
         if hasLossyLink {
@@ -196,6 +198,23 @@ public struct HealthCheck: Sendable {
         let quick = voters.count { voter in !slowMembers.contains { $0.name == voter } }
         let effect = quick >= quorum ? "Writes are slow only if another voter fails." : "Writes wait for a slow voter."
         return (.slowMember, facts, "\(effect) Check \(slowMembers.map(\.name).listed).")
+    }
+
+    /// What becomes of the voters that do not answer.
+    private var removals: [Step] {
+        let silent = voters.filter { problems[$0] == .unreachable }.sorted()
+        guard let targetVoters, !silent.isEmpty else { return [] }
+        guard targetVoters == 0 else {
+            return [.other("The leader removes a voter after a minute of silence, once \(targetVoters) other voters work.")]
+        }
+        // An even number of working voters is more likely a cluster that misses a member than one that has replaced it.
+        let working = voters.count { problems[$0] == nil }
+        guard working >= 3, !working.isMultiple(of: 2) else { return [] }
+        let commands = silent.map { "'swiftwater remove-server \($0)'" }.listed
+        return [
+            .other("If other hosts have replaced \(silent.listed), run \(commands)."),
+            .other("With --voters \(working) on every member, the leader removes such voters by itself."),
+        ]
     }
 
     private var margin: Step {

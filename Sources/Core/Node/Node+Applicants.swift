@@ -7,8 +7,8 @@ import Replica
 // and at the listed address for a known one. If another id answers there, the old disk is not running.
 extension Node {
     mutating func consider(_ applicant: Hello, into effects: inout NodeEffects) {
-        guard change(admitting: applicant) != nil, introductions.count < limits.maxIntroductions else { return }
-        let lost = replica.configuration[name: applicant.name]
+        guard let planned = change(admitting: applicant), introductions.count < limits.maxIntroductions else { return }
+        let lost: Configuration.Member? = if case .replace(let id, _) = planned { replica.configuration[id] } else { nil }
         let moved = lost.flatMap { newListing(of: $0) }.flatMap { $0.sharesAddress(with: applicant) ? $0.endpoint : nil }
         let endpoint = moved ?? lost?.endpoint ?? applicant.endpoint
         let call = introductions.add(.applicant(applicant.sender))
@@ -18,7 +18,7 @@ extension Node {
     mutating func admit(_ applicant: Configuration.Member, answering hello: Hello, into effects: inout NodeEffects) {
         guard hello.sender == applicant, let change = change(admitting: hello) else { return }
         replica.begin(own: change)
-        effects.notes.append(.admitting(hello.name, replacing: replica.configuration[name: hello.name]?.id))
+        effects.notes.append(.admitting(hello.name, replacing: predecessor(of: hello)?.id))
     }
 
     private func change(admitting hello: Hello) -> MemberChange? {
@@ -30,13 +30,28 @@ extension Node {
         member.isVoter = hello.features.role?.isLearner != true
         member.priority = hello.features.role?.priority ?? 0
         var change = MemberChange.add(member)
-        if let lost = configuration[name: hello.name] {
+        if let lost = predecessor(of: hello) {
             // One at a time: a volume that failed to mount looks lost, and may return.
             let isBusy = configuration.members.contains { $0.standing == .joining && !isSilent($0.id) }
             guard isSilent(lost.id), !isBusy else { return nil }
-            change = .replace(lost.id, by: hello.from)
+            change = isDisplaced(lost, by: hello) ? .displace(lost.id, by: member) : .replace(lost.id, by: hello.from)
         }
         return (try? configuration.after(change)).flatMap { $0.encode().count <= Configuration.maxBytes ? change : nil }
+    }
+
+    /// The member whose name or address the applicant has. Only an operator removes a learner for another name.
+    private func predecessor(of applicant: Hello) -> Configuration.Member? {
+        let configuration = replica.configuration
+        return configuration[name: applicant.name]
+            ?? configuration.members.first { $0.standing != .learner && $0.sharesAddress(with: applicant) }
+    }
+
+    /// Whether the applicant is another host, and not the lost member with a new disk. An equal name at another address does not show
+    /// that the old host is gone, so that takes as long as an eviction.
+    private func isDisplaced(_ lost: Configuration.Member, by applicant: Hello) -> Bool {
+        guard lost.name == applicant.name else { return true }
+        let isInPlace = lost.sharesAddress(with: applicant) || newListing(of: lost)?.sharesAddress(with: applicant) == true
+        return !isInPlace && isOverdue(lost)
     }
 
     /// The certificate of a deleted user looks like a new member's, so only the names that the operator has chosen are admitted.

@@ -74,7 +74,10 @@ extension Node {
 
     private func obstacle(to claim: Claim) -> String? {
         guard !replica.isRemoved, replica.configuration[identity.member] == nil else { return nil }
-        guard let known = claim.known?.configuration else { return "no member of cluster \(identity.cluster) answers" }
+        guard let known = claim.known?.configuration else {
+            // A member that has joined by a name has no contacts, and may hear its leader long before it has a configuration.
+            return claim.contacts.isEmpty && replica.leader != nil ? nil : "no member of cluster \(identity.cluster) answers"
+        }
         guard known[identity.member] == nil else { return nil }
         guard !isAutomatic else { return "waiting for a leader that can connect to this member at \(address)" }
         guard let reservation = known.reservations(for: hello(to: 0)).first else {

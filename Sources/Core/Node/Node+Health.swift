@@ -32,6 +32,7 @@ extension Node {
         check.isStoreFull = replica.space.isFull
         check.isMirror = replica.isMirror
         check.hasLostMirror = replica.hasLostMirror(at: now)
+        if isAutomatic { check.targetVoters = targetVoters }
         check.hasLossyLink = !lossyLinks.isEmpty
         check.slowMembers = replica.slowMembers.compactMap { id, slowness in view.configuration[id].map { ($0.name, slowness) } }
         check.policies[identity.name] = advertisement.policy
@@ -48,7 +49,7 @@ extension Node {
         return isAwaited && replica.hasStalledDisk(view.id, at: now) ? .diskStalled : nil
     }
 
-    private func problem(of id: MemberID, _ view: View, at now: Instant) -> MemberProblem? {
+    func problem(of id: MemberID, _ view: View, at now: Instant) -> MemberProblem? {
         guard reaches(id) else {
             if let failure = peer(id)?.tlsFailure { return .refusesTLS(failure) }
             return isRefused(by: id) ? .notServing : .unreachable

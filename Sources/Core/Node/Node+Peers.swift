@@ -16,6 +16,10 @@ public struct Peer: Sendable {
     var greetedAt = Instant.zero
     /// Since when it has not been greeted.
     var silentSince: Instant
+    /// When a greeting last found it starting, or otherwise running with its data.
+    var aliveAt = Instant.zero
+    /// The `--voters` that it last announced, also on an earlier connection.
+    var targetVoters = 0
     var isConnected = false
     var connectedAt = Instant.zero
     /// Why TLS ended the last attempt to connect, if it did.
@@ -120,6 +124,7 @@ extension Node {
     mutating func greeted(_ id: MemberID, _ answer: Result<Hello, CallFailure>, _ turn: inout Turn, into effects: inout NodeEffects) {
         guard let peer = peer(id), peer.isConnected else { return }
         guard !peer.isGreeted else { return takeQuota(of: id, from: answer, &turn) }
+        noteSignOfLife(of: id, in: answer)
         switch answer {
         case .failure(let failure):
             complain(id, "failed the peer handshake: \(failure.reason)", into: &effects)

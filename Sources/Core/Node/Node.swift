@@ -55,6 +55,10 @@ public struct Node: ~Copyable {
     var claim: Claim?
     /// It runs with `--bootstrap auto`.
     var isAutomatic = false
+    /// Its `--voters`, or 0. Set before the first step.
+    public var ownTargetVoters = 0
+    /// When a leader next looks for members to evict. It needs no deadline, because heartbeats bring turns.
+    var evictAt = Instant.zero
     /// Clients reach its peer port, so a host that passes that port's checks need not be meant as a member.
     public var sharesPortWithClients = false
     /// Set before the first step.
@@ -125,6 +129,7 @@ public struct Node: ~Copyable {
         carrySnapshots(&input.turn, into: &effects)
         enrol(into: &effects)
         pursueClaim(into: &effects)
+        if isAutomatic, now >= evictAt { evictSilentMember(into: &effects) }
         compare(into: &effects)
         findDeadline()
         // The simulator, which keeps a record, reports this by itself.
@@ -198,6 +203,7 @@ public struct Node: ~Copyable {
         hello.features.quota = replica.limits.quota
         hello.features.largerQuota = replica.limits.largerQuota
         if isAutomatic { hello.features.auto = replica.leader == nil || replica.isRemoved ? .leaderless : .led }
+        hello.targetVoters = ownTargetVoters
         advertisement.add(to: &hello)
         return hello
     }

@@ -93,6 +93,8 @@ public enum PeerNote: Sendable, Equatable {
     case notEnrolled(String)
     /// This leader adds an empty member, perhaps in the place of a lost one.
     case admitting(String, replacing: MemberID?)
+    /// This leader removes a member that has been silent for so long.
+    case evicting(MemberID, after: Interval)
     /// This member cannot connect to that one, and tries that one's connection.
     case usesReturnPath(MemberID)
     /// The link to that member has begun to lose large messages, or carries them again.

@@ -28,6 +28,12 @@ public struct NodeLimits: Sendable {
     public var dialPatience = Interval.seconds(2)
     /// A member must have been silent for this long before an empty one of its name replaces it.
     public var replacementGrace = Interval.seconds(5)
+    /// With `--voters`: the silence after which a voter is removed. An ordinary restart takes less, and keeps its copy of the store.
+    public var voterPatience = Interval.seconds(60)
+    /// The same for a member that has yet to catch up. It may restart to load a large snapshot, and costs the quorum nothing.
+    public var newcomerPatience = Interval.seconds(3_600)
+    /// Between two looks for such members.
+    public var evictionPause = Interval.seconds(1)
     /// Between two rounds of a repair.
     public var repairPause = Interval.milliseconds(200)
     /// A repair waits so long for better answers before it trusts the end of its own log, before it gives up, and before it

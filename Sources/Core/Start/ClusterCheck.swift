@@ -35,11 +35,7 @@ struct ClusterCheck: Sendable {
         evidence.roster.expect(rules.places(for: evidence))
         let unwanted = evidence.roster.contacts.filter { $0.role == .expected && !rules.asks($0.name, given: evidence) }.map(\.name)
         let calls = evidence.roster.calls(now: evidence.now) { $0.role != .expected || !unwanted.contains($0.name) }
-        var orders = calls.map { call in
-            var greeting = evidence.hello(to: 0)
-            greeting.features.takesBusyAnswer = true
-            return StartOrder.greet(call, greeting)
-        }
+        var orders = calls.map { StartOrder.greet($0, evidence.greeting) } + evidence.askGroup()
         if !evidence.own.node.isLeader { evidence.archive.restoreObstacle = nil }
         if evidence.now >= evidence.archive.dueAt, let question = rules.archiveQuestion(given: evidence) {
             evidence.archive.dueAt = .never
@@ -67,7 +63,8 @@ struct ClusterCheck: Sendable {
         case .wait: return .wait
         case .refuseCopy(let endpoint): return .refuse(.identity(evidence.copyRefusal(at: endpoint)))
         case .follow(let destination): return .startOver(.follow(evidence.own.id, destination))
-        case .setAside(let reason): return .startOver(.setAside(evidence.own.id, reason: reason))
+        case .setAside(let reason, let witness):
+            return .startOver(.setAside(evidence.own.id, reason: reason, evidence.wayBack(through: witness)))
         case .hold(let hold):
             evidence.record.hold = hold
             return evidence.hasPassed ? .startOver(.hold(evidence.record)) : .hold(hold)

@@ -102,6 +102,8 @@ extension Start {
         else { return false }
         let cluster = log.identity.cluster
         guard settings.followCode?.cluster != cluster else { return false }
+        // The hosts of a group have no list, so the operator chooses the one that restores.
+        if settings.group != nil, settings.onlyJoins(log.identity.name) { return false }
         let others = settings.peers(of: log.identity.name)
         // Members that have the same list agree on its first name.
         let shared = settings.isAutomatic ? settings.founders.map(\.name) : settings.nativeList.map(\.name)

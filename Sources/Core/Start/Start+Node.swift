@@ -16,14 +16,15 @@ extension Start {
         guard let log, let place else { preconditionFailure("a node is built only on order") }
         let address = address(at: place, recorded: replica.configuration[log.identity.member])
         let destination = directory.destination.flatMap { $0.cluster == log.identity.cluster && !settings.isAutomatic ? $0 : nil }
-        let join = destination?.endpoint ?? settings.join?.description
+        let join = destination?.endpoint ?? settings.joinedMember?.description
         var node = Node(
             replica, on: writeAheadLog, identity: log.identity, address: address, httpAddress: httpAddress(address),
             version: settings.version, limits: limits, join: join, isLearner: destination?.role?.isLearner ?? settings.isLearner, now: now)
         node.advertisement = place.advertisement
         node.sharesPortWithClients = !settings.hasPeerListener
         node.announcements = features
-        node.announcements.role = directory.destination?.role
+        node.announcements.role = settings.role(following: directory.destination)
+        node.ownTargetVoters = settings.targetVoters
         if RestoredCluster.isRestored(log.lastIndex) { node.announcements.isRestored = true }
         node.look(forPeersAt: settings.founders.map(\.named))
         if let join {
@@ -53,7 +54,7 @@ extension Start {
         // The remedy says how the others join a cluster that was recovered.
         guard record(of: node.cluster).lineage.ancestors.isEmpty, settings.followCode?.cluster != node.cluster else { return }
         let isAlone = "is ignored: this member is a cluster of one and holds data"
-        if let other = settings.join, configuration.members.map(\.id) == [node.hello.from] {
+        if let other = settings.joinedMember, configuration.members.map(\.id) == [node.hello.from] {
             report(
                 .warning(
                     "--join \(other) \(isAlone). To join the other cluster, move its data aside and start it with an empty data directory"))

@@ -119,6 +119,9 @@ public struct Start: Sendable {
             phase.search?.greeted(by: hello)
             if case .converting = phase { phase.conversion?.greeted(by: hello, now: now) }
             phase.check?.greeted(by: hello)
+        case .resolved(let addresses):
+            phase.search?.resolved(addresses)
+            phase.check?.evidence.resolved(addresses)
         case .listed(let answer): phase.check?.listed(answer)
         case .repairing(let isStuck):
             phase.check.update { if $0.repair == .running || $0.repair == .stuck { $0.repair = isStuck ? .stuck : .running } }

@@ -11,6 +11,8 @@ public enum StartOrder: Sendable {
     case work(StartWork)
     /// Answered by `StartEvent.answered`.
     case greet(StartCall, Hello)
+    /// Look up the addresses of the group's name. Answered by `StartEvent.resolved`.
+    case resolve(HostPort)
     /// Run it on another thread. Answered by `StartEvent.listed`.
     case list(ArchiveQuestion)
     /// Run the `Repair` that `StartWork.examine` has made, beside any other work. Answered by `StartEvent.repaired`.
@@ -43,12 +45,18 @@ public struct StartCall: Sendable {
     /// Empty if it is not known who should answer.
     public let name: String
     public let endpoint: String
+    /// The name that has resolved to `endpoint`.
+    public internal(set) var group: HostPort?
+    /// The answer is for the `GroupSearch`.
+    var isForGroup = false
 }
 
 public enum StartEvent: Sendable {
     case finished(WorkResult)
     case answered(StartCall, Result<Hello, CallFailure>)
     case greeted(Hello)
+    /// Nil if no name server has answered.
+    case resolved([HostPort]?)
     case listed(ArchiveAnswer)
     /// `Repair.isStuck` has changed.
     case repairing(isStuck: Bool)
@@ -99,7 +107,8 @@ public enum StartRefusal: Error, Equatable {
 
 /// What a process leaves for the next start.
 public enum Parting: Sendable {
-    case setAside(MemberID, reason: String)
+    /// With the address of a member that the flags do not list, if only that one is known to run.
+    case setAside(MemberID, reason: String, Destination?)
     case hold(StartRecord)
     /// Set the data aside, and remember where to go.
     case follow(MemberID, Destination)
@@ -109,7 +118,7 @@ public enum Parting: Sendable {
     /// For the log.
     public var reason: String {
         switch self {
-        case .setAside(_, let reason): "\(reason): restarting to set its data aside and join again"
+        case .setAside(_, let reason, _): "\(reason): restarting to set its data aside and join again"
         case .hold: "this member must not go on serving: restarting to hold it"
         case .follow(_, let destination): "restarting to set this member's data aside, and join cluster \(destination.cluster)"
         case .rebuild(_, let record, _): "restarting to set this member's old data aside, and run the rebuilt cluster \(record.cluster)"

@@ -24,6 +24,8 @@ public struct StartSettings: Sendable {
     public var founders: [Founder] = []
     public var join: HostPort?
     public var isLearner = false
+    /// `--voters`, or 0.
+    public var targetVoters = 0
     /// `--force-new-cluster`.
     public var forcesNewCluster = false
     public var choice = RecoveryChoice()
@@ -39,6 +41,7 @@ public struct StartSettings: Sendable {
     public var foundingFlaw: String?
     /// For messages.
     public var archiveKeyFile: String?
+    public var archiveProxyArguments: [String] = []
     public var directory = "the data directory"
     public var version = ""
     public var limits = StartLimits()
@@ -50,8 +53,20 @@ public struct StartSettings: Sendable {
     var isAutomatic: Bool { mode == .auto }
     var mayMeetEtcd: Bool { isInPlaceOfEtcd || hasPeerListener }
 
-    /// Under `--bootstrap auto`, a member that is not listed is not found.
-    func lists(_ name: String) -> Bool { !isAutomatic || founders.contains { $0.name == name } }
+    /// `--join` names a group of hosts under `--bootstrap auto`, and one member otherwise.
+    var group: HostPort? { isAutomatic ? join : nil }
+    var joinedMember: HostPort? { isAutomatic ? nil : join }
+
+    /// Under `--bootstrap auto`, a member is found only in the list, or at the group's name.
+    func lists(_ name: String) -> Bool { !isAutomatic || join != nil || founders.contains { $0.name == name } }
+
+    /// Whether a member of this name never founds a cluster, because of `--join`.
+    func onlyJoins(_ name: String) -> Bool { join != nil && !(isAutomatic && founders.contains { $0.name == name }) }
+
+    /// What a member asks to be when it is admitted.
+    func role(following destination: Destination?) -> HelloFeatures.Role? {
+        destination?.role ?? (isAutomatic && isLearner ? HelloFeatures.Role(isLearner: true, priority: 0) : nil)
+    }
 
     /// Why these flags cannot be meant for that member's directory.
     public func objection(to identity: Identity) -> String? {
@@ -88,6 +103,8 @@ public struct StartLimits: Sendable {
     public var urgency = Interval.seconds(10)
     /// A sole voter waits this long for a listed member that is loading data.
     public var silence = Interval.seconds(60)
+    /// A founder waits this long for a name server to say whether the group's name has addresses.
+    public var lookupPatience = Interval.seconds(15)
     /// A rebuild waits this long for the archive and for silent voters.
     public var rebuildPatience = Interval.seconds(20)
     /// After this long without a leader, a member is waking again, and says what is missing.

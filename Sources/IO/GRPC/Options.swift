@@ -88,6 +88,8 @@ public struct ChannelOptions: Sendable {
     public var staysConnected = false
     /// A Unix socket to connect to, instead of the host and port.
     public var socketPath: String?
+    /// The one of the host's addresses to connect to. The server's certificate must still name the host.
+    public var pinnedAddress: String?
     /// What new connections are made with; nil: without TLS.
     public var credentials: (@Sendable () throws -> Credentials)?
     /// Whose certificate the server must show, beside one for its host.

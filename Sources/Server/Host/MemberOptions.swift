@@ -3,6 +3,7 @@ import Consensus
 import Files
 public import Keyspace
 import MemberFiles
+import Node
 import Platform
 public import Replica
 import Start
@@ -32,7 +33,7 @@ public struct MemberOptions: Sendable {
     public var advertise: HostPort?
     /// The members that a new cluster starts with, by name. Empty: this one alone.
     public var initialCluster: [NamedAddress] = []
-    /// Some member of the cluster that a new member joins. Nil: it begins one.
+    /// Some member of the cluster that a new member joins, or under `--bootstrap auto` a name for all of them.
     public var join: HostPort?
     /// One that joins is to stay a learner.
     public var isLearner = false
@@ -115,7 +116,7 @@ public struct MemberOptions: Sendable {
         }
         try validateLimits()
         try validateIOThreads()
-        guard join == nil || initialCluster.isEmpty else {
+        guard join == nil || initialCluster.isEmpty || membership.start == .auto else {
             throw .usage("use --join for an existing cluster or --initial-cluster for a new one, not both")
         }
         try validateReachability()
@@ -130,7 +131,8 @@ public struct MemberOptions: Sendable {
     }
 
     private func validateReachability() throws(StartFailure) {
-        guard join == nil || advertise != nil || !membership.peerURLs.isEmpty || !listen.isUnspecified else {
+        let isListed = founders.contains { $0.name == name ?? "n1" }
+        guard join == nil || isListed || advertise != nil || !membership.peerURLs.isEmpty || !listen.isUnspecified else {
             throw .usage("peers cannot reach a member at --listen \(listen): add --advertise HOST:PORT")
         }
         if let advertise, advertise.isUnspecified { throw .usage("--advertise \(advertise) is not an address that peers can connect to") }

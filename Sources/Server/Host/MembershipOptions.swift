@@ -20,6 +20,8 @@ public struct MembershipOptions: Sendable {
     public var peerURLs: [String] = []
     public var clientURLs: [String] = []
     public var maxLearners = Int.max
+    /// `--voters`: the leader removes a silent voter once this many others work.
+    public var targetVoters: Int?
     /// See `Node.quorumRisk`.
     public var checksQuorum = true
     public var settleTime = Interval.zero
@@ -56,12 +58,14 @@ extension MemberOptions {
         (settings.name, settings.mode, settings.founders) = (name, membership.start, founders)
         settings.join = join
         settings.isLearner = isLearner
+        settings.targetVoters = membership.targetVoters ?? 0
         settings.forcesNewCluster = recovery.forcesNewCluster
         settings.choice = recovery.choice
         (settings.hasPeerListener, settings.isInPlaceOfEtcd) = (listeners.hasPeerListener, recovery.convertsEtcdData)
         (settings.archive, settings.restoresArchive) = (archive?.url.description, archive?.restores ?? false)
         (settings.directory, settings.version) = (dataDirectory, softwareVersion)
         settings.archiveKeyFile = archive?.keyFile
+        settings.archiveProxyArguments = archive?.proxy.arguments ?? []
         settings.emptyList = membership.emptyList
         settings.foundingFlaw = rootPasswordProblem ?? openListenerProblem
         return settings
@@ -71,7 +75,10 @@ extension MemberOptions {
         guard membership.initialPeers.isEmpty || initialCluster.isEmpty && membership.start != .all else {
             throw .usage("--initial-peer-urls replaces --initial-cluster, and requires --bootstrap majority, existing or auto")
         }
-        guard join == nil || membership.start == .all else { throw .usage("use --join or --bootstrap, not both") }
+        guard join == nil || [.all, .auto].contains(membership.start) else {
+            throw .usage("use --join or --bootstrap \(membership.start.rawValue), not both")
+        }
+        try validateGroup()
         guard membership.token.isEmpty || membership.start != .all else {
             throw .usage("--cluster-token requires --bootstrap majority or auto")
         }
@@ -94,13 +101,27 @@ extension MemberOptions {
         }
     }
 
+    private func validateGroup() throws(StartFailure) {
+        if let count = membership.targetVoters {
+            guard membership.start == .auto else { throw .usage("--voters requires --bootstrap auto") }
+            guard 3...Configuration.maxMembers ~= count else { throw .usage("--voters must be between 3 and \(Configuration.maxMembers)") }
+        }
+        guard join != nil, membership.start == .auto else { return }
+        guard !membership.token.isEmpty else {
+            throw .usage("--join with --bootstrap auto requires --cluster-token, which tells this cluster from others at that name")
+        }
+        guard !isLearner || !founders.contains(where: { $0.name == name ?? "n1" }) else {
+            throw .usage("a founder votes: remove --learner, or take this member off the list of founders")
+        }
+    }
+
     /// Only for a member without a cluster: afterwards the list may be out of date.
     func checkInitialPeers(of name: String) throws(StartFailure) {
         guard membership.start != .existing || founders.contains(where: { $0.name != name }) else {
             throw .usage("cannot fetch cluster info from peer urls: to join an existing cluster, list its members in --initial-peer-urls")
         }
         if membership.start == .auto, !founders.contains(where: { $0.name == name }) {
-            guard founders.count != 1 else {
+            guard founders.count != 1 || join != nil else {
                 throw .usage(
                     "the list of members names only '\(founders[0].name)', which could found a second cluster after losing its disk: add "
                         + "'\(name)' to the list on every member (with Helm, set replicaCount)")

@@ -125,6 +125,7 @@ package final class StartRunner: @unchecked Sendable {
             }
         case .work(let work): errands.append(.work(work))
         case .greet(let call, let hello): greet(call, with: hello)
+        case .resolve(let name): lookUp(name)
         case .list(let question): if let archive = setup.options.archive?.archive { inBackground { .listed(question.run(on: archive)) } }
         case .repair: errands.append(.repair)
         case .report(.removed): log.noteRemoval()
@@ -151,8 +152,23 @@ package final class StartRunner: @unchecked Sendable {
         let faults = setup.faults
         let silence = StartEvent.answered(call, .failure(CallFailure("no answer", isUndone: true)))
         guard faults?.admits(.hello, to: call.name) ?? true else { return OneShot(loop).start(after: .zero) { self.step(silence) } }
-        OneCall.greet(hello, on: loop, at: call.endpoint, by: setup.options) { [self] answer in
+        let finish = { [self] (answer: Result<Hello, CallFailure>) in
             step(faults?.hears(call.name) ?? true ? .answered(call, answer) : silence)
+        }
+        let direct = { [self] in OneCall.greet(hello, on: loop, at: call.endpoint, by: setup.options, completion: finish) }
+        guard let group = call.group, let address = HostPort(call.endpoint) else { return direct() }
+        OneCall.greet(hello, on: loop, at: group.description, pinnedTo: address.host, by: setup.options) { answer in
+            // A member's certificate may name the group, or only the member's own address.
+            if case .failure(let failure) = answer, failure.isOfTLS, address != group { direct() } else { finish(answer) }
+        }
+    }
+
+    private func lookUp(_ name: HostPort) {
+        resolve(name.host, port: name.port, on: loop) { [self] result in
+            switch result {
+            case .success(let addresses): step(.resolved(addresses.map { HostPort(host: $0.host, port: $0.port) }))
+            case .failure(let failure): step(.resolved(failure.kind == .nameNotFound ? [] : nil))
+            }
         }
     }
 

@@ -9,13 +9,15 @@ import Wire
 package enum OneCall {
     @discardableResult
     package static func make(
-        on loop: Loop, to address: String, named name: String? = nil, by member: MemberOptions, token: String? = nil, _ path: MethodPath,
-        _ message: Bytes, metadata: Metadata = Metadata(), timeout: Interval, completion: @escaping (UnaryResult) -> Void
+        on loop: Loop, to address: String, named name: String? = nil, by member: MemberOptions, token: String? = nil,
+        pinnedTo host: String? = nil, _ path: MethodPath, _ message: Bytes, metadata: Metadata = Metadata(), timeout: Interval,
+        completion: @escaping (UnaryResult) -> Void
     ) -> Channel {
         var route = member.route(toPeerAt: address, named: name, on: loop)
         route.options.connectTimeout = min(route.options.connectTimeout, timeout)
         route.options.maxMessageBytes = Peers.maxMessageBytes
         route.options.token = token
+        route.options.pinnedAddress = host
         // Else a member that speaks no TLS yet fails the call before it is tried without.
         route.options.waitForReady = route.options.allowsPlain
         let channel = route.channel(on: loop)
@@ -27,12 +29,12 @@ package enum OneCall {
     }
 
     static func greet(
-        _ hello: Hello, on loop: Loop, at address: String, by member: MemberOptions,
+        _ hello: Hello, on loop: Loop, at address: String, pinnedTo host: String? = nil, by member: MemberOptions,
         completion: @escaping (Result<Hello, CallFailure>) -> Void
     ) {
         var channel: Channel?
-        channel = make(on: loop, to: address, by: member, .hello, Wire.Codec().encode(hello), timeout: member.peerTimeouts.answer) {
-            result in
+        let message = Wire.Codec().encode(hello)
+        channel = make(on: loop, to: address, by: member, pinnedTo: host, .hello, message, timeout: member.peerTimeouts.answer) { result in
             let answer = result.hello
             let isOfTLS = channel.take()?.hasFailedInTLS ?? false
             guard case .failure(var failure) = answer else { return completion(answer) }

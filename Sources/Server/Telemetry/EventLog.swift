@@ -175,6 +175,10 @@ final class EventLog {
         case .enrolled: log.notice("this member belongs to the cluster", metadata: ["address": "\(engine.node.address)"])
         case .notEnrolled(let reason): log.warning("not in the cluster yet: \(reason)")
         case .admitting(let name, nil): log.notice("adding \(name), which votes once it has caught up")
+        case .admitting(let name, let lost?) where self.name(of: lost) != name:
+            log.warning("\(name) answers at the address of \(self.name(of: lost)): replacing that member", metadata: ["old_id": "\(lost)"])
+        case .evicting(let peer, let silence):
+            log.warning("removing \(name(of: peer)) because of --voters: it has not answered for \(silence.milliseconds / 1_000) s")
         case .admitting(let name, let lost?):
             log.warning(
                 "\(name) has lost its data: replacing it by a member that votes once it has caught up", metadata: ["old_id": "\(lost)"])

@@ -93,6 +93,7 @@ extension PeerNote {
         case .enrolled: "belongs to the cluster"
         case .notEnrolled(let reason): "is not in the cluster yet: \(reason)"
         case .admitting(let newcomer, let lost): "admits \(newcomer)\(lost.map { " in place of \(name($0))" } ?? "")"
+        case .evicting(let id, _): "evicts \(name(id))"
         case .usesReturnPath(let id): "cannot call \(name(id)), and uses its connection"
         case .linkChanged(let id, let isLossy): "finds that the link to \(name(id)) \(isLossy ? "loses" : "carries") large messages"
         }

@@ -24,6 +24,12 @@ struct MembershipFlags: ParsableArguments {
     @Option(help: ArgumentHelp("With --bootstrap majority or auto: only members with the same token form a cluster.", valueName: "text"))
     var clusterToken: String?
 
+    @Option(
+        help: ArgumentHelp(
+            "With --bootstrap auto: remove a voter after a minute of silence, once this many other voters work. At least 3. Default: "
+                + "remove none.", valueName: "count"))
+    var voters: Int?
+
     @Option(help: ArgumentHelp("URLs at which peers reach this member. Recorded when it joins.", valueName: "url,…"))
     var advertisePeerUrls: String?
 
@@ -51,6 +57,7 @@ struct MembershipFlags: ParsableArguments {
         options.membership.peerURLs = advertisePeerUrls?.listItems ?? []
         options.membership.clientURLs = advertiseClientUrls?.listItems ?? []
         options.membership.maxLearners = maxLearners ?? .max
+        options.membership.targetVoters = voters
         options.membership.checksQuorum = !skipReconfigCheck
         options.membership.settleTime = reconfigSettleTime ?? .zero
         options.membership.exitsWhenRemoved = exitWhenRemoved

@@ -32,6 +32,8 @@ public struct Hello: Equatable, Sendable, PeerLocation {
     public var archive: ArchiveSettings?
     /// Nil while the member starts, and before 0.7.0.
     public var access: AccessSettings?
+    /// The sender's `--voters`; 0 without that setting, and until its node is built.
+    public var targetVoters = 0
 
     public init(
         cluster: ClusterID, group: UInt64 = 0, from: MemberID, to: MemberID,

@@ -50,7 +50,7 @@ struct MemberChanges: ~Copyable {
     mutating func begin(own change: MemberChange, _ core: borrowing ReplicaCore) {
         guard core.raft.role == .leader, changes.count < core.limits.maxMemberChanges, !changes.contains(where: { $0.change == change })
         else { return }
-        let check = if case .replace = change { QuorumCheck(asked: core.now, trial: core.raft.lastIndex.next) } else { QuorumCheck() }
+        let check = change.silentMember == nil ? QuorumCheck() : QuorumCheck(asked: core.now, trial: core.raft.lastIndex.next)
         let patience = check.trial == 0 ? core.limits.changePatience : core.limits.trialPatience
         changes.append(PendingChange(id: nil, change: change, check: check, expiry: core.now + patience))
     }
@@ -92,19 +92,24 @@ struct MemberChanges: ~Copyable {
         }
     }
 
-    /// The member that is to be replaced, if it has answered meanwhile: its disk is back.
+    /// The member that is to be replaced or evicted, if it has answered meanwhile.
     private func returnedMember(of pending: PendingChange, _ core: borrowing ReplicaCore) -> Configuration.Member? {
-        guard case .replace(let id, _) = pending.change,
+        guard let id = pending.change.silentMember,
             core.raft.view.peers.contains(where: { $0.id == id && $0.lastContact > pending.check.asked })
         else { return nil }
         return core.raft.configuration[id]
     }
 
     /// A removal commits with the quorum of the remaining voters (4.1), which may be only half of the old ones. No operator has asked for
-    /// a replacement, so the old quorum must first commit the trial entry.
+    /// the removal of a silent member, so the old quorum must first commit the trial entry.
     private func awaitsConsent(_ pending: PendingChange, _ next: Configuration, _ core: borrowing ReplicaCore) -> Bool {
-        guard case .replace = pending.change, core.limits.sabotage != .replacedWithoutQuorum else { return false }
-        return next.voters != core.raft.configuration.voters && core.raft.commitIndex < pending.check.trial
+        guard pending.change.silentMember != nil, core.limits.sabotage != .replacedWithoutQuorum else { return false }
+        guard next.voters != core.raft.configuration.voters else { return false }
+        guard core.raft.commitIndex >= pending.check.trial else { return true }
+        guard case .evict(_, let needed) = pending.change else { return false }
+        var holders = core.raft.view.peers.filter { $0.match >= pending.check.trial }.map(\.id)
+        if core.raft.durableIndex >= pending.check.trial { holders.append(core.raft.id) }
+        return next.voters.count(where: holders.contains) < needed
     }
 
     /// A learner is promoted only once it has everything that was in the log at the request, and one entry more (4.2.1).
@@ -190,7 +195,15 @@ extension MemberChange {
         switch self {
         case .add(let member): next[member.id]?.standing == .learner ? nil : member.id
         case .setVoting(true, let name): next[name: name]?.id
-        case .remove, .setVoting(false, _), .setPriority, .listed, .claim, .replace, .publish: nil
+        case .remove, .setVoting(false, _), .setPriority, .listed, .claim, .replace, .displace, .evict, .publish: nil
+        }
+    }
+
+    /// The member that the leader removes on its own, because it does not answer.
+    fileprivate var silentMember: MemberID? {
+        switch self {
+        case .replace(let id, _), .displace(let id, _), .evict(let id, _): id
+        case .add, .remove, .setVoting, .setPriority, .listed, .claim, .publish: nil
         }
     }
 
@@ -230,8 +243,15 @@ extension Configuration {
         case .listed(let change): try change.applied(to: self)
         case .claim(let id, let claimant): try claiming(id, by: claimant)
         case .replace(let id, let newcomer): try replacing(id, by: newcomer)
+        case .displace(let id, let newcomer): try removing(id).adding(newcomer)
+        case .evict(let id, _): try removing(id)
         case .publish(let member): publishing(member)
         }
+    }
+
+    private func removing(_ id: MemberID) throws(ChangeFailure) -> Configuration {
+        guard let member = self[id] else { throw .unknownID }
+        return try removing(name: member.name)
     }
 }
 

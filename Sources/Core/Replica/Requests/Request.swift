@@ -161,6 +161,10 @@ public enum MemberChange: Sendable, Equatable {
     case claim(MemberID, by: Configuration.Member)
     /// Gives the place of a member that has lost its disk to its new one.
     case replace(MemberID, by: MemberID)
+    /// Removes a silent member, and adds the new one that has taken its name or its address.
+    case displace(MemberID, by: Configuration.Member)
+    /// Removes a silent member, once `keeping` other voters have stored a new entry.
+    case evict(MemberID, keeping: Int)
     /// Records the name and URLs that a member announces.
     case publish(Configuration.Member)
 }

@@ -24,7 +24,7 @@ struct Evidence: Sendable {
     }
 
     /// How long a caller that this member does not know is called back.
-    private static let callersKept = Interval.seconds(10)
+    static let callersKept = Interval.seconds(10)
 
     let settings: StartSettings
     let outset: Outset
@@ -35,6 +35,7 @@ struct Evidence: Sendable {
     private(set) var own: DataSummary
     var record: StartRecord
     var roster = Roster()
+    var group: GroupSearch
     var archive: ArchiveListing
     var activity: Activity
     /// The members of its configuration that have greeted it, and when each last did.
@@ -57,6 +58,7 @@ struct Evidence: Sendable {
         now = outset.at
         wallMs = outset.wallMs
         record = stored
+        group = GroupSearch(settings.group)
         activity = Activity(saved: stored, lastLedAt: now)
         archive = ArchiveListing(dueAt: settings.archive == nil ? .never : now)
         // After `swiftwater restore`, the old cluster may run until the new one starts.
@@ -97,7 +99,7 @@ struct Evidence: Sendable {
     /// An unrelated cluster that has taken over an address does not count.
     var incompatibility: String? { relevantAnswers.incompatibility }
 
-    private func hasSameOwner(_ answer: PeerAnswer) -> Bool { !settings.isAutomatic || answer.hello.features.owner == owner }
+    func hasSameOwner(_ answer: PeerAnswer) -> Bool { !settings.isAutomatic || answer.hello.features.owner == owner }
 
     /// The entries that this member and the fellow have both committed, with different terms.
     func dispute(with fellow: PeerAnswer) -> ClosedRange<Index>? { own.hello.succession.entries(contradictedBy: fellow.hello.succession) }
@@ -120,6 +122,13 @@ struct Evidence: Sendable {
         return hello
     }
 
+    /// For the start's own calls.
+    var greeting: Hello {
+        var greeting = hello(to: 0)
+        greeting.features.takesBusyAnswer = true
+        return greeting
+    }
+
     // MARK: Where to ask
 
     /// The recorded members and these listed ones. `isListPreferred`: the list's address replaces the recorded one.
@@ -134,7 +143,7 @@ struct Evidence: Sendable {
             return (founder.name, founder.endpoints.map { member?.endpoint(at: $0) ?? $0 })
         }
         let known: [Roster.Place] = added + kept.map { ($0.name.isEmpty ? "\($0.id)" : $0.name, $0.endpoints) }
-        guard seeksMembers, let other = outset.joinedAt ?? settings.join?.description else { return known }
+        guard seeksMembers, let other = outset.joinedAt ?? settings.joinedMember?.description else { return known }
         let isKnown = known.contains { $0.endpoints.contains { $0.endpointAddress == other.endpointAddress } }
         return known + (isKnown ? [] : [(other.endpointAddress, [other])])
     }
@@ -176,6 +185,7 @@ struct Evidence: Sendable {
     }
 
     mutating func heard(_ outcome: Result<Hello, CallFailure>, to call: StartCall) {
+        guard !call.isForGroup else { return heardAtGroup(outcome, to: call) }
         // Evidence matters most at first, and a failed call is cheap. A conversion waits for its peers' answers to change.
         let hasFailed = (try? outcome.get()) == nil || outcome.busyHello != nil
         let isUrgent = own.form == .etcd || hasFailed && !activity.isAwake && now < outset.at + limits.urgency

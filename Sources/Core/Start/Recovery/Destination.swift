@@ -2,7 +2,7 @@ public import Base
 import Consensus
 
 /// The cluster that a member follows. It stays on the disk until the member belongs to that cluster, so that the member founds no other
-/// after a crash, even if its code has been removed.
+/// after a crash, even if its code has been removed. Under `--bootstrap auto`, it is only an address at which to look for members.
 public struct Destination: Sendable, Equatable {
     public let cluster: ClusterID
     /// Where a member of that cluster has answered.

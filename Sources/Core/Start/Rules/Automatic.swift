@@ -22,8 +22,8 @@ struct AutomaticRules: StartRules {
 
     /// A claim that was scaled away before a restore. Its own cluster has let it go, and can no longer say so.
     private func rulingOnRetiredData(_ evidence: Evidence) -> Ruling? {
-        guard evidence.own.wasRetired, !isPausing(evidence), evidence.ledSuccessor != nil else { return nil }
-        return .setAside(reason: "this member was removed from a cluster that another has continued")
+        guard evidence.own.wasRetired, !isPausing(evidence), let witness = evidence.ledSuccessor else { return nil }
+        return .setAside(reason: "this member was removed from a cluster that another has continued", witness: witness)
     }
 
     /// Its own cluster may have gone on without it.
@@ -44,10 +44,10 @@ struct AutomaticRules: StartRules {
         let losesWrites = evidence.dispute(with: witness).map { $0.lowerBound <= lastWrite } ?? false
         if losesWrites || evidence.record.hold?.cause == .diverged { return diverged }
         if remover != nil, !isAhead(witness, of: evidence) {
-            return isPausing(evidence) ? nil : .setAside(reason: "the cluster has removed this member")
+            return isPausing(evidence) ? nil : .setAside(reason: "the cluster has removed this member", witness: witness)
         }
         if remover == nil, overtaker == nil { return .hold(Hold(cause: .behind, rival: evidence.cluster)) }
-        return .setAside(reason: "this member's data is an old copy, and its cluster has a quorum without it")
+        return .setAside(reason: "this member's data is an old copy, and its cluster has a quorum without it", witness: witness)
     }
 
     /// A sole voter commits every entry itself, so nobody else can have committed more.
@@ -98,7 +98,7 @@ struct AutomaticRules: StartRules {
 
     /// The listed members and the archive have shown no successor, or a fellow knows that already.
     func wakes(_ evidence: Evidence) -> Bool {
-        let hasHeardAll = evidence.roster.haveAllAnswered && (evidence.archive.relatives != nil || evidence.settings.archive == nil)
+        let hasHeardAll = evidence.haveAllAnswered && (evidence.archive.relatives != nil || evidence.settings.archive == nil)
         return hasHeardAll && successor(in: evidence) == nil || evidence.fellows.contains(where: \.isAwakeAndLed)
     }
 
@@ -139,6 +139,6 @@ struct AutomaticRules: StartRules {
 
     func hasAskedEnough(_ evidence: Evidence) -> Bool {
         let hasListed = evidence.archive.endedAt != nil || evidence.settings.archive == nil
-        return evidence.roster.haveAllAnswered && hasListed || evidence.now >= evidence.outset.at + evidence.limits.firstAnswers
+        return evidence.haveAllAnswered && hasListed || evidence.now >= evidence.outset.at + evidence.limits.firstAnswers
     }
 }

@@ -68,8 +68,9 @@ extension Evidence {
     }
 
     /// A member of an unrelated cluster that has another name for its own address, or for this member's. It shows only that an address
-    /// has changed hands.
+    /// has changed hands. Clients reach a cluster that answers at the group's name, so that is none.
     func isBystander(_ stranger: PeerAnswer) -> Bool {
+        if hasSameOwner(stranger), group.roster.answers.contains(where: { $0.cluster == stranger.cluster }) { return false }
         let knowsThisName = stranger.configuration[name: own.name].map(own.hello.sharesAddress) ?? false
         return !(stranger.isExpected ? stranger.hello.name == stranger.name : knowsThisName) && !isRelative(stranger)
     }

@@ -10,7 +10,8 @@ enum Ruling: Sendable {
     /// The original of this directory runs at that endpoint.
     case refuseCopy(endpoint: String)
     case follow(Destination)
-    case setAside(reason: String)
+    /// The witness belongs to the cluster that the member joins next.
+    case setAside(reason: String, witness: PeerAnswer)
     case hold(Hold)
     case run
 }

@@ -8,6 +8,7 @@ import Node
 /// It greets the others until one of them shows a configuration with its id, which a leader brings about (`Node+Applicants`). Until then
 /// it stays empty, so it never keeps a lost cluster from being restored. A cluster is founded only by the founder whose name sorts first,
 /// and only while every founder answers that it is empty and knows of no earlier data. A member that is not listed can only join.
+/// With `--join`, no member with data may answer at the group's name either.
 struct AutomaticFounding: FoundingRule {
     /// Members that the flags do not list get this long to call, before a cluster is founded. It also lies between two looks at
     /// earlier data that blocks the founding.
@@ -33,7 +34,7 @@ struct AutomaticFounding: FoundingRule {
         {
             search.roster.mention((member.name, member.endpoints), until: .never)
         }
-        if !search.objections.isEmpty { search.earlier = nil }
+        if !search.isUnopposed { search.earlier = nil }
     }
 
     mutating func decide(in search: ClusterSearch) -> ClusterSearch.Step {
@@ -46,7 +47,8 @@ struct AutomaticFounding: FoundingRule {
             if known[id] != nil || known.removed.contains(id) || hasPlace { return search.joining(hello.cluster, hello.configuration) }
         }
         guard search.now >= search.beganAt + Self.patience else { return .wait(nil) }
-        if search.state == .empty, search.earlier == nil || search.now >= inspectAt, search.objections.isEmpty {
+        guard !search.onlyJoins else { return .wait(search.obstacle) }
+        if search.state == .empty, search.earlier == nil || search.now >= inspectAt, search.isUnopposed {
             inspectAt = search.now + Self.patience
             return .inspect
         }
@@ -61,7 +63,15 @@ struct AutomaticFounding: FoundingRule {
 
 extension ClusterSearch {
     fileprivate var state: HelloFeatures.AutoState { earlier == .nothing ? .mayFound : earlier == .restorable ? .mayRestore : .empty }
-    fileprivate var peers: [Hello] { roster.contacts.compactMap { try? outcome(of: $0)?.get() } }
+    fileprivate var isUnopposed: Bool { objections.isEmpty && groupObjection == nil }
+
+    fileprivate var peers: [Hello] {
+        var found = roster.contacts.compactMap { try? outcome(of: $0)?.get() }
+        for member in groupMembers where !found.contains(where: { $0.from == member.from && $0.cluster == member.cluster }) {
+            found.append(member)
+        }
+        return found
+    }
 
     /// An answer with another name or token counts as none.
     fileprivate func outcome(of contact: Roster.Contact) -> Result<Hello, CallFailure>? {
@@ -91,7 +101,7 @@ extension ClusterSearch {
 
     /// The codes are those of `Archive.automaticRestore`.
     var remediesForEarlierData: [Remedy] {
-        guard settings.isAutomatic, case .blocking(_, let codes) = earlier, objections.isEmpty else { return [] }
+        guard settings.isAutomatic, case .blocking(_, let codes) = earlier, isUnopposed else { return [] }
         return [codes.isEmpty ? .clearEarlierData : .chooseTimeline(codes: codes)]
     }
 
@@ -108,6 +118,8 @@ extension ClusterSearch {
                 copy and the next step
                 """
         }
+        if onlyJoins { return obstacleWithoutGroup }
+        if let groupObjection { return "not founding a new cluster: \(groupObjection)" }
         guard objections.isEmpty else { return "a new cluster needs every founder, but \(objections.joined(separator: "; "))" }
         if case .blocking(let reason, _) = earlier { return "not founding a new cluster: \(reason)" }
         let dissenter = earlier == nil ? nil : peers.first { $0.features.auto != state }
@@ -119,14 +131,17 @@ extension ClusterSearch {
         guard let bound = members.first(where: { $0.name == own.name }) ?? members.first(where: own.sharesAddress) else {
             let waiting = "waiting for the leader to connect to \(own.endpoint), and add this member"
             guard hello.features.needsAdministrator else { return waiting }
-            let learner = destination?.role?.isLearner == true ? "--learner " : ""
+            let learner = settings.role(following: destination)?.isLearner == true ? "--learner " : ""
             return """
                 \(waiting). The cluster has users, so unless the leader's list of members has '\(own.name)', an administrator must run: \
                 swiftwater add-server \(learner)\(own.name) \(own.address)
                 """
         }
         guard bound.name == own.name, bound.sharesAddress(with: own) else {
-            return "the cluster has '\(bound.name)' at \(bound.endpoint), but this is '\(own.name)' at \(own.endpoint): remove that member"
+            return """
+                the cluster has '\(bound.name)' at \(bound.endpoint), but this is '\(own.name)' at \(own.endpoint). Unless the leader \
+                replaces that member, remove it
+                """
         }
         return "this member is empty: waiting for the leader to connect to \(own.endpoint), and replace the lost member \(bound.id)"
     }

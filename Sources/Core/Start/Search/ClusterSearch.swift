@@ -29,6 +29,7 @@ struct ClusterSearch: Sendable {
     let beganAt: Instant
     var now: Instant
     var roster = Roster()
+    var group: GroupSearch
     var probeAt: Instant
     /// Nil unless it was inspected after all founders had answered that they are empty.
     var earlier: EarlierData?
@@ -43,6 +44,7 @@ struct ClusterSearch: Sendable {
         self.now = now
         own = Founder(NamedAddress(name: identity.name, address: place.address), peerURLs: advertisement.peerURLs)
         others = settings.founders.filter { $0.name != identity.name }
+        group = GroupSearch(settings.group, keeping: settings.isAutomatic ? destination?.endpoint : nil)
         probeAt = settings.mayMeetEtcd ? now : .never
         rule =
             switch settings.mode {
@@ -50,7 +52,7 @@ struct ClusterSearch: Sendable {
             case .majority, .existing: FoundingByMajority()
             case .auto: AutomaticFounding()
             }
-        roster.expect(settings.join.map { [("", [$0.description])] } ?? others.map { ($0.name, $0.endpoints) })
+        roster.expect(settings.joinedMember.map { [("", [$0.description])] } ?? others.map { ($0.name, $0.endpoints) })
         if let destination, isFollowing { roster.mention(("", [destination.endpoint]), until: .never) }
     }
 
@@ -58,20 +60,39 @@ struct ClusterSearch: Sendable {
     /// The list as the flags have it.
     var founders: [Founder] { settings.founders.isEmpty ? [own] : settings.founders }
 
+    /// The last answer from each address.
+    var lastHellos: [Hello] { (roster.contacts + group.roster.contacts).compactMap(\.lastHello) }
+
     /// `peer` is 0 where it is not known who answers.
     func hello(to peer: MemberID) -> Hello {
         var hello = Hello(
             cluster: 0, from: identity.member, to: peer, name: own.name, address: own.address, configuration: nil, version: settings.version
         )
-        hello.features.role = destination?.role
+        hello.features.role = settings.role(following: destination)
         // With a pledge and no list of founders, no rule of any release counts it as a founder.
         if isFollowing, sabotage != .followerFounds { hello.features.pledge = "" } else { rule.introduce(&hello, in: self) }
         return hello
     }
 
+    /// The calls and the lookup that are due.
+    mutating func ask() -> [StartOrder] {
+        let greeting = hello(to: 0)
+        let calls = roster.calls(now: now).map { StartOrder.greet($0, greeting) }
+        return calls + group.orders(now: now) { greeting }
+    }
+
     mutating func heard(_ outcome: Result<Hello, CallFailure>, to call: StartCall) {
-        roster.heard(outcome, to: call, now: now)
+        if call.isForGroup {
+            group.heard(outcome, to: call, now: now, pause: Roster.pause)
+        } else {
+            roster.heard(outcome, to: call, now: now)
+        }
         if settings.isAutomatic { AutomaticFounding.review(&self, caller: nil) }
+    }
+
+    mutating func resolved(_ addresses: [HostPort]?) {
+        group.resolved(addresses, now: now)
+        AutomaticFounding.review(&self, caller: nil)
     }
 
     mutating func greeted(by caller: Hello) {

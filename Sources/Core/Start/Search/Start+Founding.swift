@@ -87,10 +87,10 @@ extension StartSettings {
         return isAlone && followCode == nil && !restoresArchive ? objection(toFoundingAs: name) : nil
     }
 
-    fileprivate func restoreCommand(for own: Founder) -> String {
+    func restoreCommand(for own: Founder) -> String {
         let key = archiveKeyFile.map { ["--archive-key-file", $0] } ?? []
         let words = ["swiftwater", "restore", archive ?? "", "--data-dir", directory, "--name", own.name, "--advertise", own.address] + key
-        return words.map { word in
+        return (words + archiveProxyArguments).map { word in
             let isPlain = word.allSatisfy { $0.isLetter || $0.isNumber || "/._-:%".contains($0) }
             return isPlain ? word : "'\(word.replacing("'", with: #"'\''"#))'"
         }.joined(separator: " ")
@@ -98,20 +98,18 @@ extension StartSettings {
 }
 
 extension ClusterSearch {
-    fileprivate var isFounder: Bool { settings.join == nil && settings.mode != .existing && !isFollowing }
+    fileprivate var isFounder: Bool { !settings.onlyJoins(own.name) && settings.mode != .existing && !isFollowing }
 
     /// The others must not count this member as a founder, or they would begin the cluster for it.
     var abstains: Bool { isFounder && earlier != .nothing }
 
-    fileprivate var hasSeenCluster: Bool {
-        roster.contacts.compactMap(\.lastHello).contains { $0.cluster != 0 && !advertisement.contradicts($0) }
-    }
+    fileprivate var hasSeenCluster: Bool { lastHellos.contains { $0.cluster != 0 && !advertisement.contradicts($0) } }
 
     /// Whether the step helps to begin a cluster that no peer has shown.
     fileprivate func founds(by step: Step) -> Bool {
         switch step {
         case .pledge: true
-        case .found(let identity, _): !roster.contacts.contains { $0.lastHello?.cluster == identity.cluster }
+        case .found(let identity, _): !lastHellos.contains { $0.cluster == identity.cluster }
         case .wait, .inspect, .restore, .refuse: false
         }
     }

@@ -16,7 +16,7 @@ extension Start {
         phase = .searching(search)
         let others = settings.founders.map(\.name).filter { $0 != identity.name }
         if let other = settings.join { report(.info("asking \(other) which cluster it belongs to")) }
-        if settings.join == nil, !others.isEmpty { report(.info("waiting to meet \(others.joined(separator: ", "))")) }
+        if !settings.onlyJoins(identity.name), !others.isEmpty { report(.info("waiting to meet \(others.joined(separator: ", "))")) }
         agenda = [.checkFirstFlags(identity.name, .done)]
     }
 
@@ -39,7 +39,7 @@ extension Start {
             } else if let complaint {
                 show(Obstacle(.noCluster, complaint), remedies + current.remediesForEarlierData, for: cluster)
             }
-            orders += current.roster.calls(now: now).map { .greet($0, current.hello(to: 0)) }
+            orders += current.ask()
         case .pledge(let pledged): agenda = [.rewrite(pledged, .recovered)]
         case .inspect:
             agenda = [.inspect(settings.isAutomatic ? request : nil, WorkReply { $0.inspected($1.archive, setAside: $1.setAside) })]
@@ -49,7 +49,7 @@ extension Start {
             verdict = .refuse(refusal)
         case .found(let identity, let first):
             endSearch()
-            settle(as: identity, first: first, among: current.roster.contacts.compactMap(\.lastHello))
+            settle(as: identity, first: first, among: current.lastHellos)
             guard let followed = current.followed else { return }
             directory.destination = Destination(cluster: followed.cluster, endpoint: followed.endpoint, role: directory.destination?.role)
             agenda.insert(.mark(directory.destination, .done), at: 0)

@@ -197,7 +197,8 @@ extension Channel {
             loop.perform { [self] in connected(TCPConnection.connect(toSocketAt: path, on: loop)) }
             return
         }
-        attempt = TCPConnection.connect(to: host, port: port, on: loop, timeout: options.connectTimeout, avoiding: silentAddress) {
+        let target = options.pinnedAddress ?? host
+        attempt = TCPConnection.connect(to: target, port: port, on: loop, timeout: options.connectTimeout, avoiding: silentAddress) {
             [weak self] result in self?.connected(result)
         }
     }

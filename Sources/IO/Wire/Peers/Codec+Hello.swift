@@ -26,6 +26,7 @@ extension Wire.Codec {
         (message.pointee.n_client_urls, message.pointee.client_urls) = build(urls: hello.clientURLs)
         message.pointee.archive = hello.archive.map(build(settings:))
         message.pointee.access = hello.access.map(build(access:))
+        message.pointee.target_voters = UInt32(clamping: hello.targetVoters)
         return pack(message)
     }
 
@@ -75,6 +76,7 @@ extension Wire.Codec {
             hello.clientURLs = try Wire.urls(message.client_urls, message.n_client_urls)
             hello.archive = try message.archive?.pointee.decoded
             hello.access = message.access.map { AccessSettings(rawValue: $0.pointee.flags) }
+            hello.targetVoters = Int(message.target_voters)
             return hello
         }
     }

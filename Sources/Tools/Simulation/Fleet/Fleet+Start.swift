@@ -57,6 +57,7 @@ extension Fleet {
         switch order {
         case .work(let work): later(.microseconds(200), on: member) { self.attempt(work, on: member) }
         case .greet(let call, let hello): greet(call.endpoint, hello, from: member) { self.advanceStart(of: member, .answered(call, $0)) }
+        case .resolve: later(.milliseconds(2), on: member) { self.advanceStart(of: member, .resolved(self.addressesOfGroup())) }
         case .list(let question):
             guard let answer = sharedArchive.map(question.run) else { return }
             later(answer.hasFailed && callsHang ? .seconds(5) : .milliseconds(10), on: member) {

@@ -58,6 +58,8 @@ class Fleet {
     func adjust(_ limits: inout ReplicaLimits, _ parameters: inout Parameters, _ nodeLimits: inout NodeLimits, for member: Machine) {}
     /// The archive that the settings name.
     var sharedArchive: Archive? { nil }
+    /// What the name servers say of the group's name; nil if they do not answer.
+    func addressesOfGroup() -> [HostPort]? { [] }
     /// Calls `perform`, and passes the result on to `advanceStart`, unless the machine dies first.
     func attempt(_ work: StartWork, on member: Machine) {}
     /// After each step of a start, before the verdict is obeyed. It must end a process that is refused or has failed.

@@ -24,9 +24,9 @@ extension Installation {
 
     // MARK: Mishaps
 
-    private var running: [Machine] { members.filter(\.isEnabled) }
+    var running: [Machine] { members.filter(\.isEnabled) }
 
-    private var isWhole: Bool {
+    var isWhole: Bool {
         !running.isEmpty && roll.members.count == running.count
             && running.allSatisfy { machine in
                 let own = machine.process.flatMap { roll[$0.node.identity.member] }
@@ -35,7 +35,7 @@ extension Installation {
             }
     }
 
-    private func recovery() -> Step { Step("see every machine vote") { [unowned self] in isWhole } }
+    func recovery() -> Step { Step("see every machine vote") { [unowned self] in isWhole } }
 
     func nextMishap() -> [Step] {
         guard isWhole, let machine = running.randomly(&dice) else { return [recovery()] }

@@ -34,7 +34,8 @@ extension Installation {
 
     private func witness(_ work: StartWork, isFinished: Bool, on machine: Machine, before: Recovered?) {
         switch work {
-        case .create(let identity, _) where kind == .automatic: register.catchUps[identity.member] = register.commitIndex
+        case .create(let identity, _) where kind == .automatic || kind == .replaced:
+            register.catchUps[identity.member] = register.commitIndex
         case .emptyLog where pedigree[machine]?.firstWrite != nil: report("keeps-data", machine, "erases acknowledged writes")
         case .markForce(isSpent: false, _): machine.volume.forcedInto = nil
         case .force(let record, _):
@@ -84,7 +85,7 @@ extension Installation {
             // Kubernetes starts it again, and systemd does not.
             if isAutomatic { later(.seconds(1)) { self.enable(machine) } }
         case .fail(let failure): report("recovery", machine, "cannot start: \(failure)")
-        case .startOver(.setAside(let id, _)) where !hasRelease && !roll.removed.contains(id):
+        case .startOver(.setAside(let id, _, _)) where !hasRelease && !roll.removed.contains(id):
             report("membership", machine, "gives up its data, but was not removed")
         case .startOver: break
         }

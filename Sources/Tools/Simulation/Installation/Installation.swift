@@ -17,6 +17,8 @@ final class Installation: Fleet {
         case mishandled
         /// In any bootstrap mode, the quorum is lost again and again: see `Installation+Disasters`.
         case recovered
+        /// An autoscaling group replaces every host, under new names: see `Installation+Group`.
+        case replaced
     }
 
     let kind: Kind
@@ -33,6 +35,7 @@ final class Installation: Fleet {
     var pedigree = Pedigree()
     var disasters = Disasters()
     var complications = Complications()
+    var group = HostGroup()
     var editor: Editor?
     private var healsAt = Instant.never
 
@@ -58,6 +61,7 @@ final class Installation: Fleet {
         case .installed, .automatic: startFounders()
         case .mishandled: installer.steps = firstEpisode()
         case .recovered: installer.steps = preparation()
+        case .replaced: startGroup()
         }
         tick()
         while violation == nil, !installer.isFinished, let event = queue.next() {
@@ -117,7 +121,8 @@ final class Installation: Fleet {
         let flags = machine.flags
         settings.mode = flags.mode == .majority && flags.token == nil ? .existing : flags.mode
         settings.founders = (flags.others + [machine.listing]).map { settings.mode == .all ? Founder($0.named) : $0 }
-        if flags.join != nil { settings.founders = [] }
+        if flags.join != nil, !flags.isAutomatic || flags.others.isEmpty { settings.founders = [] }
+        settings.targetVoters = group.size
         settings.join = flags.join
         settings.isLearner = flags.isLearner
         settings.name = machine.name
@@ -144,6 +149,9 @@ final class Installation: Fleet {
         limits.transferPatience = .seconds(1)
         limits.replacementGrace = .milliseconds(50)
         limits.dialPatience = .milliseconds(400)
+        limits.voterPatience = HostGroup.voterPatience
+        limits.newcomerPatience = HostGroup.newcomerPatience
+        limits.evictionPause = .milliseconds(200)
     }
 
     func archives(_ machine: Machine) -> Bool {
@@ -151,6 +159,7 @@ final class Installation: Fleet {
     }
 
     override var sharedArchive: Archive? { release.hasArchive ? release.archive : nil }
+    override func addressesOfGroup() -> [HostPort]? { lookUpGroup() }
     override func attempt(_ work: StartWork, on machine: Machine) { carryOut(work, on: machine) }
     override func review(_ verdict: StartVerdict, of machine: Machine) { follow(verdict, of: machine) }
     override func inspect(_ machine: Machine, _ process: Machine.Process) { check(machine, process) }

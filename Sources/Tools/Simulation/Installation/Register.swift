@@ -62,6 +62,7 @@ extension Installation {
         let configuration = process.node.replica.configuration
         checkPromotions(in: configuration)
         if isAutomatic { checkNewcomers(in: configuration) }
+        if kind == .replaced { checkRemovals(by: machine, in: configuration) }
         register.commitIndex = max(register.commitIndex, glance.commitIndex)
         let isNew = glance.configurationIndex > register.committed.index || register.committed.configuration.members.isEmpty
         guard isNew, glance.configurationIndex <= glance.commitIndex else { return }

@@ -42,7 +42,7 @@ struct Volume {
     mutating func leave(_ parting: Parting) {
         switch parting {
         case .hold(let held): record = held.line
-        case .setAside: self = Volume(hasDataSetAside: true)
+        case .setAside(_, _, let next): self = Volume(destination: next?.line, hasDataSetAside: true)
         case .follow(_, let next): self = Volume(destination: next.line, hasDataSetAside: true)
         case .rebuild(_, let new, let spendsForce):
             guard let rebuilt else { preconditionFailure("a rebuild was committed without a draft") }

@@ -44,7 +44,7 @@ extension Plan {
             workload.counters = dice.pick([0, 8, 30])
             workload.hasEditor = dice.oneIn(3)
         case .installation:
-            installations = [dice.pick([.installed, .automatic, .mishandled, .mishandled, .recovered, .recovered])]
+            installations = [dice.pick([.installed, .automatic, .mishandled, .mishandled, .recovered, .recovered, .replaced])]
             workload.hasEditor = dice.oneIn(2)
         case .ailment where dice.oneIn(8):
             self.storm = .seconds(8)

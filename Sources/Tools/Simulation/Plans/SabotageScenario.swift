@@ -104,6 +104,7 @@ extension Plan {
         if sabotage.isOfInstallation {
             installations = sabotage.isOfRecovery ? [.recovered] : sabotage.isOfStart ? [.mishandled] : [.installed, .automatic]
         }
+        if sabotage.isOfGroup { installations = [.replaced] }
         misdatesPods = sabotage == .futureTimeTrusted
         clonesRelease = sabotage == .anyChoiceAccepted
         damagesSurvivor = sabotage == .damagedCopyIgnored
@@ -197,8 +198,10 @@ extension Sabotage {
     fileprivate var isOfInstallation: Bool {
         [.minorityFounds, .pledgeIgnored, .foundsBesideCluster, .reservationKept, .learnerPromotesItself, .promotedBehind].contains(self)
             || [.newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive].contains(self)
-            || [.forcedVoterIgnored, .laterWritesIgnored].contains(self) || isOfStart || isOfRecovery
+            || [.forcedVoterIgnored, .laterWritesIgnored].contains(self) || isOfStart || isOfRecovery || isOfGroup
     }
+
+    fileprivate var isOfGroup: Bool { self == .removalLeavesTooFew || self == .joinerFounds }
 
     fileprivate var isOfRecovery: Bool {
         switch self {

@@ -1454,7 +1454,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__entry__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descriptors[18] =
+static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descriptors[19] =
 {
   {
     "cluster",
@@ -1672,6 +1672,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "target_voters",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__HelloRequest, target_voters),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__hello_request__field_indices_by_name[] = {
   17,   /* field[17] = access */
@@ -1690,6 +1702,7 @@ static const unsigned swiftwater__v1__hello_request__field_indices_by_name[] = {
   4,   /* field[4] = protocol_versions */
   12,   /* field[12] = removed */
   13,   /* field[13] = succession */
+  18,   /* field[18] = target_voters */
   3,   /* field[3] = to */
   9,   /* field[9] = version */
 };
@@ -1699,7 +1712,7 @@ static const ProtobufCIntRange swiftwater__v1__hello_request__number_ranges[4 + 
   { 6, 4 },
   { 9, 6 },
   { 16, 12 },
-  { 0, 18 }
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor =
 {
@@ -1709,14 +1722,14 @@ const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor =
   "Swiftwater__V1__HelloRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__HelloRequest),
-  18,
+  19,
   swiftwater__v1__hello_request__field_descriptors,
   swiftwater__v1__hello_request__field_indices_by_name,
   4,  swiftwater__v1__hello_request__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__hello_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_descriptors[18] =
+static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_descriptors[19] =
 {
   {
     "cluster",
@@ -1934,6 +1947,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "target_voters",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__HelloResponse, target_voters),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__hello_response__field_indices_by_name[] = {
   17,   /* field[17] = access */
@@ -1952,6 +1977,7 @@ static const unsigned swiftwater__v1__hello_response__field_indices_by_name[] = 
   4,   /* field[4] = protocol_versions */
   12,   /* field[12] = removed */
   13,   /* field[13] = succession */
+  18,   /* field[18] = target_voters */
   3,   /* field[3] = to */
   9,   /* field[9] = version */
 };
@@ -1961,7 +1987,7 @@ static const ProtobufCIntRange swiftwater__v1__hello_response__number_ranges[4 +
   { 6, 4 },
   { 9, 6 },
   { 16, 12 },
-  { 0, 18 }
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor =
 {
@@ -1971,7 +1997,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor =
   "Swiftwater__V1__HelloResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__HelloResponse),
-  18,
+  19,
   swiftwater__v1__hello_response__field_descriptors,
   swiftwater__v1__hello_response__field_indices_by_name,
   4,  swiftwater__v1__hello_response__number_ranges,

@@ -41,7 +41,7 @@ extension Installation {
         where machine.loaded != nil && !machine.flagsAtStart.forces
             && time > (installer.loadedAt[machine.number] ?? time) + .milliseconds(2_100):
             report("liveness", "\(machine.name) waits over two seconds for the others or the archive")
-        case .startOver(.setAside(let id, _)) where !history.removed.contains(id):
+        case .startOver(.setAside(let id, _, _)) where !history.removed.contains(id):
             let others = members.filter { $0 !== machine && pedigree[$0] === history }
             let hasQuorum = others.contains { $0.process?.node.replica.configuration.quorum ?? 0 <= others.count }
             // An answer may be three seconds old, but not older than the start.

@@ -194,10 +194,14 @@ struct  Swiftwater__V1__HelloRequest
    * Absent while the sender starts, and before 0.7.0.
    */
   Swiftwater__V1__AccessSettings *access;
+  /*
+   * The sender's --voters; 0 without that setting.
+   */
+  uint32_t target_voters;
 };
 #define SWIFTWATER__V1__HELLO_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__hello_request__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL, NULL }
+    , 0, 0, 0, 0, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL, NULL, 0 }
 
 
 /*
@@ -229,10 +233,11 @@ struct  Swiftwater__V1__HelloResponse
   ProtobufCBinaryData *client_urls;
   Swiftwater__V1__ArchiveSettings *archive;
   Swiftwater__V1__AccessSettings *access;
+  uint32_t target_voters;
 };
 #define SWIFTWATER__V1__HELLO_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__hello_response__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL, NULL }
+    , 0, 0, 0, 0, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, NULL, NULL, 0 }
 
 
 /*
