@@ -5,7 +5,7 @@ extension Ledger {
     public static let plainConnectionBytes = 24 << 10
     public static let secureConnectionBytes = 48 << 10
 
-    /// docs/reference/limits.md lists the limits and what happens at each.
+    /// docs/internals/memory.md lists the limits and what happens at each.
     public enum Account: CaseIterable, Sendable {
         /// gRPC and HTTP/1.1 together; see `ConnectionTable`.
         case connections

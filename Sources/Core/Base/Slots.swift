@@ -43,8 +43,9 @@ public struct Slots<Value> {
     @inlinable
     public mutating func update<Result>(_ number: UInt64, _ change: (inout Value) -> Result) -> Result? {
         guard let place = place(of: number), var value = values[place].take() else { return nil }
-        defer { values[place] = value }
-        return change(&value)
+        let result = change(&value)
+        values[place] = consume value
+        return result
     }
 
     /// The numbers of the values that are wanted, in the order of their places, as all that follows.

@@ -171,7 +171,9 @@ struct WatcherGroup: Sendable {
         for number in touched {
             _ = audiences.all.update(number) { audience in
                 var changes = exchange(&audience.changes, with: [])
-                while limits.sabotage != .revisionSplit, let last = changes.last, last.revision > revision { changes.removeLast() }
+                while limits.sabotage != .revisionSplit, !changes.isEmpty, changes[changes.count - 1].revision > revision {
+                    changes.removeLast()
+                }
                 guard !changes.isEmpty else { return }
                 audience.toldAt = now
                 news.append(WatchNews(watchers: audience.watchers, revision: revision, changes: changes))

@@ -63,7 +63,7 @@ extension Remedy {
     private static func restoreText(_ archived: ClusterID?, _ settings: StartSettings) -> String {
         let purpose = archived.map { "To keep the writes of cluster \($0), restore the archive" } ?? "Otherwise restore a backup"
         // Only founders restore by themselves, and a group outlives them.
-        guard settings.isAutomatic, settings.archive != nil, settings.join == nil else { return "\(purpose) (docs/operate/backup.md)." }
+        guard settings.isAutomatic, settings.archive != nil, settings.join == nil else { return "\(purpose) (docs/operate/recovery.md)." }
         let setting = settings.restoresArchive ? "" : "\(settings.archiveRestoreStep), and "
         let emptying =
             settings.choice.deployment == .chart

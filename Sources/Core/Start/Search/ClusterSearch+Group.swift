@@ -40,7 +40,7 @@ extension ClusterSearch {
         if let groupObjection { return "\(waiting): \(groupObjection)" }
         let restoring =
             settings.archive == nil
-            ? "restore a backup on one host with 'swiftwater restore' (docs/operate/backup.md)"
+            ? "restore a backup on one host with 'swiftwater restore' (docs/operate/recovery.md)"
             : "stop one member, and start it again after you have run there: \(settings.restoreCommand(for: own))"
         return "\(waiting). It never founds one. Check DNS and the network. If every disk is lost, \(restoring)"
     }
