@@ -139,8 +139,8 @@ let package = Package(
         room(
             "Tools/Simulation",
             [
-                "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Start", deque,
-                heap,
+                "Base", "Consensus", "Health", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive",
+                "Start", deque, heap,
             ]),
 
         // Edges: where the world comes in.
@@ -209,7 +209,8 @@ let package = Package(
             name: "swiftwaterd",
             dependencies: [
                 "CArguments", "CJemalloc", "CMemory", "CSanitizer", "CYAML", "Server", "NativeAPI", "EtcdAPI", "Gateway", "Replica", "Base",
-                "EventLoop", "TLS", "Wire", "EtcdFiles", "Platform", "MemberFiles", "Archive", "Start", "Startup", logging, argumentParser,
+                "EventLoop", "TLS", "Wire", "EtcdFiles", "Platform", "MemberFiles", "Archive", "Consensus", "Start", "Startup", logging,
+                argumentParser,
             ],
             swiftSettings: cold, linkerSettings: [hotFunctionsFirst]),
         .executableTarget(

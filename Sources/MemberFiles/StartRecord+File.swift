@@ -8,11 +8,11 @@ extension StartRecord {
 
     /// Nil if the file is missing or damaged. The other members then fill in what they know.
     init?(in folder: String) {
-        guard let line = try? MarkerFile(Self.fileName, in: folder).lines().first else { return nil }
-        self.init(line: line)
+        guard let lines = try? MarkerFile(Self.fileName, in: folder).lines() else { return nil }
+        self.init(lines: lines)
     }
 
-    package func save(in folder: String) throws(RealDirectory.Failure) { try MarkerFile(Self.fileName, in: folder).overwrite(line) }
+    package func save(in folder: String) throws(RealDirectory.Failure) { try MarkerFile(Self.fileName, in: folder).overwrite(lines) }
 }
 
 extension Destination {

@@ -81,11 +81,15 @@ extension Startup {
         return try await recover(directory)
     }
 
-    func force(_ record: StartRecord, in directory: DataDirectory) async throws(StartFailure) -> Recovered {
-        try await reading(directory.files) { [disk = takeRecovered()] in
-            let forced = try ForcedCluster.force(disk, in: $0, as: record.cluster) { try record.save(in: directory.path) }
+    func force(_ record: StartRecord, in directory: DataDirectory) async throws(StartFailure) -> (Recovered, saved: StartRecord) {
+        try await reading(directory.files) { [disk = takeRecovered()] files in
+            var saved = record
+            let forced = try ForcedCluster.force(disk, in: files, as: record.cluster) { left in
+                saved.leave(left.members, as: disk.identity.member)
+                try saved.save(in: directory.path)
+            }
             try ShortLog.forget(in: directory.path)
-            return forced ?? disk
+            return (forced ?? disk, saved)
         }
     }
 

@@ -136,7 +136,9 @@ public actor Startup {
         case .restore(let identity, let request, let reply):
             let record = try await restoreArchive(as: identity, for: request, in: directory)
             return reply((keep(try await recover(directory.files)), record))
-        case .force(let record, let reply): return reply(keep(try await force(record, in: directory)))
+        case .force(let record, let reply):
+            let (disk, saved) = try await force(record, in: directory)
+            return reply((keep(disk), saved))
         case .readEtcd(let reply): return reply(try await readEtcd(in: directory))
         case .digestEtcd(let reply): return reply(try await etcd.restoreClaim())
         case .convert(let plan, let reply): return reply(try await etcd.convert(by: plan, into: directory))

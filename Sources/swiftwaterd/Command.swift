@@ -1,6 +1,7 @@
 import Archive
 import ArgumentParser
 import Base
+import Consensus
 import FoundationEssentials
 import Gateway
 import MemberFiles

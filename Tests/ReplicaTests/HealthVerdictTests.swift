@@ -136,6 +136,16 @@ struct HealthVerdictTests {
         #expect(cluster.verdict(of: cluster[4]).level == .down && !cluster.verdict(of: cluster[4]).advice.contains("Local reads"))
     }
 
+    @Test("a member that has greeted with another disk is not to be started")
+    func replacedDisk() {
+        var empty = second.replica!.node.hello(to: 0)
+        (empty.cluster, empty.from) = (0, 99)
+        leader.input.heard += [.disconnected(second.id), .greetedBy(empty)]
+        cluster.run(for: .milliseconds(10))
+        let verdict = cluster.verdict(of: leader)
+        #expect(verdict.steps.map(\.kind).contains(.replace) && !verdict.advice.contains("Start"), "\(verdict)")
+    }
+
     @Test("a refused certificate is named until an attempt fails otherwise")
     func certificate() {
         leader.input.heard += [.disconnected(second.id), .connectFailed(second.id, tlsFailure: "expired")]

@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Health
 import Keyspace
 import Node
 import Replica
@@ -51,7 +52,19 @@ struct QuotaTests {
             cluster[number].input.heard.append(.resized(cluster[number].limits, Parameters()))
             #expect(cluster.all { $0.replica.space.quotaBytes } == [quota])
             #expect(cluster.members.allSatisfy { $0.replica!.node.voters(limitedTo: quota) == ["n\(number)"] })
+            #expect(cluster.members.allSatisfy { $0.replica!.node.quotaLimits(at: quota).small == ["n\(number)"] })
         }
+    }
+
+    @Test("An absent voter is named as keeping the quota down, and equal voters are not")
+    func absentVoter() {
+        let cluster = VirtualCluster(3)
+        for number in 1...3 { cluster.restart(number) { $0.quota = 30_000 } }
+        #expect(cluster.all { $0.replica.space.quotaBytes } == [30_000])
+        cluster[1].input.heard.append(.disconnected(cluster[3].id))
+        cluster.run(for: .milliseconds(10))
+        let limits = cluster[1].replica!.node.quotaLimits(at: 30_000)
+        #expect(limits.absent == ["n3"] && limits.small.isEmpty)
     }
 
     @Test("An existing cluster passes level 17 only when it is finalized", arguments: [FeatureLevel.first, .users, .lastAutomatic])

@@ -52,6 +52,7 @@ struct RecoveryEvidenceTests {
         }
         #expect(scene.kinds == (parent == 1 ? [.follow] : [.start, .rebuild, .follow]))
         #expect(scene.obstacle.contains("replaces all data of n1") == (parent != 1))
+        #expect(scene.obstacle.contains("Or instead, to join") == (parent != 1))
         #expect(scene.rebuild?.toStop ?? [] == (parent != 1 && scene.diagnosis.cause == .held ? ["n2"] : []))
     }
 
@@ -69,7 +70,9 @@ struct RecoveryEvidenceTests {
     func handshakes(mode: BootstrapMode) throws {
         #expect(try scene(mode) { $0.refusing = [2, 3] }.remedies == [.wait(.certificates(["n2", "n3"]))])
         var scene = try scene(mode) { $0.refusing = [2] }
-        #expect(scene.kinds == [.wait, .start, .rebuild] && scene.rebuild?.unheard == ["n2"] && scene.obstacle.contains("may hold more"))
+        #expect(
+            scene.kinds == [.correctCertificates, .start, .rebuild] && scene.rebuild?.unheard == ["n2"]
+                && scene.obstacle.contains("may hold more"))
         scene.settings.choice.code = scene.codes.first
         #expect(try scene.outcome() == "rebuild")
     }
@@ -93,6 +96,18 @@ struct RecoveryEvidenceTests {
             scene.settings.choice.code = scene.codes.first
             #expect(try scene.outcome() == "rebuild" && scene.seconds == (doubt == nil ? 0 : 20))
         }
+    }
+
+    @Test("Later writes under another key are named with that key", arguments: [2, 9] as [Index])
+    func otherKey(archivedThrough: Index) throws {
+        let scene = try scene(.all) {
+            $0.settings.archive = "url"
+            $0.archived = StartScene.archive(through: archivedThrough)
+            $0.archived?.ownTimeline = nil
+            $0.archived?.lockedTimeline = Timeline(cluster: 1, keyID: "0123abcd", generation: 1)
+        }
+        let texts = [scene.obstacle, scene.diagnosis.archiveProblem]
+        #expect(scene.rebuild?.timeline == nil && texts.allSatisfy { $0.contains("key 0123abcd") == (archivedThrough == 9) })
     }
 
     @Test("A member that cannot read the archive leaves the offer to one that can")

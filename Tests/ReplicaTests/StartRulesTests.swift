@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Health
 @testable import Start
 import Testing
 
@@ -129,6 +130,35 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
         #expect(try scene.outcome() == cause.rawValue && scene.obstacle.contains("Remedy for cluster"))
         scene.add([2], in: 1, of: [1, 2, 3])
         #expect(try scene.outcome() == "run")
+    }
+
+    @Test("The record keeps its former members through a second force, unless the member has moved")
+    func formerMembers() {
+        var record = rival()
+        record.leave(Scene.members([1, 2, 3]).members, as: 1)
+        #expect(StartRecord(lines: record.lines) == record && StartRecord(line: record.lines[0]) == rival())
+        let otherCluster = StartRecord(cluster: 3)
+        #expect(StartRecord(lines: otherCluster.lines + record.lines.dropFirst()) == otherCluster)
+        #expect(StartRecord(lines: record.lines.map { $0.replacing("h:2", with: "h:9") })?.formerMembers.map(\.name) == ["n1", "n3"])
+        record.leave(Scene.members([1, 4]).members, as: 1)
+        #expect(record.formerMembers.map(\.name) == ["n1", "n4", "n2", "n3"])
+        record.leave([.init(id: 1, name: "n1", address: "elsewhere:1")], as: 1)
+        #expect(record.formerMembers.map(\.name) == ["n1"])
+    }
+
+    @Test("A forced member finds a relative at a former address, unless another process has its own")
+    func formerAddresses() throws {
+        func rivals(of parent: ClusterID?, isCopy: Bool = false) throws -> [String] {
+            var scene = Scene(.all, listing: 1)
+            var record = StartRecord(cluster: 1, lineage: Lineage().child(of: 7, after: 0))
+            record.leave(Scene.members([1, 2, 3]).members, as: 1)
+            (scene.voters, scene.lasting, scene.facts.record) = ([1], 3, record)
+            scene.add([2], in: 2, of: [2], telling: rival(of: parent))
+            if isCopy { scene.add([1], in: 7, of: [1, 2, 3]) }
+            #expect(try scene.outcome() == "run")
+            return scene.diagnosis.rivals.map(\.name)
+        }
+        #expect(try [rivals(of: 7), rivals(of: nil), rivals(of: 7, isCopy: true)] == [["n2"], [], []])
     }
 
     @Test("The longest record fits a sector and a file name, and a damaged one is ignored")

@@ -117,6 +117,18 @@ struct RunTests {
         #expect(wasAdmitted, "no seed reaches this case")
     }
 
+    @Test("Disasters reach both laws of the remedy")
+    func lawsOfTheRemedy() {
+        var total = Statistics()
+        for seed: UInt64 in 1...30 where min(total.recoveries, total.rivalries, total.outsiders) == 0 {
+            let installation = Installation(Plan(seed: seed, groups: .none), .recovered, sink: nil)
+            installation.run()
+            #expect(installation.violation == nil, "seed \(seed)")
+            total.add(installation.statistics)
+        }
+        #expect(min(total.recoveries, total.rivalries, total.outsiders) > 0)
+    }
+
     @Test("A member that outlives a rollback of the majority is held in that episode, not in the harmless one after it")
     func holdAfterRollback() {
         var holds = 0

@@ -57,6 +57,9 @@ struct HealthCheckTests {
             ("n1", { $0.cannotCommit = true }, .down, "no write commits", "log of n1"),
             ("n1", { $0.leaderHasCommitted = false }, .down, "committed nothing yet", "Check again"),
             ("n1", { $0.isStoreFull = true }, .degraded, "quota", "delete keys"),
+            ("n1", { ($0.isStoreFull, $0.quotaLimits.small) = (true, ["n2"]) }, .degraded, "quota", "held down by n2"),
+            ("n1", { ($0.isStoreFull, $0.quotaLimits.absent) = (true, ["n3"]) }, .degraded, "quota", "cannot rise while n3"),
+            ("n1", { $0.problems = ["n2": .replacedDisk] }, .degraded, "n2 is missing data", "'swiftwater remove-server n2'"),
             ("n1", { $0.isMirror = true }, .healthy, "all 4 members", "Only local reads work"),
             ("n1", { $0.hasLostMirror = true }, .degraded, "no mirror", "mirror --from-etcd"),
             ("n1", { $0.slowMembers = [("n2", slow)] }, .degraded, "slow disk", "only if another voter fails. Check n2"),
@@ -110,6 +113,22 @@ struct HealthCheckTests {
         let leader = Self.status("n1", knowing: { $0.problems = ["n3": .unreachable, "n4": .unreachable] })
         let advice = report(leader, Self.status("n3") { $0.leader = "" }, silent: ["n4"]).verdict.advice
         #expect(advice.contains("Start n4, or check the network. n3 runs, but the others cannot connect to it"))
+    }
+
+    @Test("A replaced disk that only a follower has seen is not to be started")
+    func replacedDisk() {
+        let leader = Self.status("n1", knowing: { $0.problems = ["n2": .unreachable] })
+        let advice = report(leader, Self.status("n3", knowing: { $0.problems = ["n2": .replacedDisk] })).verdict.advice
+        #expect(advice.contains("remove-server n2") && !advice.contains("Start"))
+    }
+
+    @Test("Certificates within a day of their end degrade the verdict, and each is named", arguments: [-5, 3_600, 90_000])
+    func expiry(seconds: Int) {
+        let expiring = ["n2", "n3"].map { Self.status($0) { $0.certificateSecondsLeft = seconds } }
+        let report = report(Self.status("n1"), expiring[0], expiring[1])
+        let isNear = seconds < 90_000
+        #expect(report.verdict.condition == (isNear ? .certificateExpiring : .healthy) && report.exitCode == .done)
+        #expect(["n2", "n3"].allSatisfy { report.lines()[0].contains("the certificate of \($0)") == isNear })
     }
 
     @Test("The best informed member decides")

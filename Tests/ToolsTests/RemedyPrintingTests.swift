@@ -1,5 +1,6 @@
 import Base
 import Client
+import Consensus
 import GRPC
 import Health
 import Testing
@@ -14,9 +15,17 @@ struct RemedyPrintingTests {
 
     private let first = Step(.rebuild, codes: ["rebuild-a"], text: "Use rebuild-a.")
     private let second = Step(.rebuild, codes: ["rebuild-b"], text: "Use rebuild-b.")
-    private let follow = Step(.follow, codes: ["follow-8"], replaced: 7, text: "Use follow-8.")
+    private let follow = Self.joining(8, from: 7, by: ["n2"])
     private let wait = Step(.wait, text: "Wait.")
     private let promote = Step(.promote, members: ["n2"], text: "Promote n2.")
+
+    private static func joining(
+        _ cluster: ClusterID, from replaced: ClusterID, by members: [String], _ change: (inout Diagnosis.Joining) -> Void = { _ in }
+    ) -> Step {
+        var facts = Diagnosis.Joining(cluster: cluster, code: "follow-\(cluster.rawValue)\(replaced.rawValue)")
+        change(&facts)
+        return FollowPlan([.following(facts, replacing: replaced, by: members)], .flags).steps()[0]
+    }
 
     private func diagnosis(of cluster: ClusterID, _ steps: [Step], cause: Diagnosis.Cause = .none) -> Diagnosis {
         var diagnosis = Diagnosis()
@@ -97,32 +106,78 @@ struct RemedyPrintingTests {
         return HealthReport(reports).remedies.map(\.text)
     }
 
-    @Test("One remedy stands for all whose codes it contains")
+    @Test("The best informed member's steps stand for its cluster, with what only the others know")
     func duplicates() {
         let both = [wait, first, second].paragraph
         #expect(chosen(held("n1", first), held("n2", wait, first)) == [[wait, first].paragraph])
         #expect(chosen(held("n1", wait), held("n2", first), held("n3", wait, first, second)) == [both])
         #expect(chosen(held("n1", wait), held("n2", wait, wait), held("n3", of: 9, wait)) == [[wait, wait].paragraph, wait.text])
-        #expect(chosen(held("n1", of: 5, first), held("n2", of: 5, wait), held("n3", wait, first, second)) == [both])
+        let clocks = ["n1", "n2"].map { Step(.correctClock, members: [$0], text: "Set \($0).") }
+        #expect(chosen(held("n1", clocks[0], first), held("n2", clocks[1], first)) == ["Set n2. Set n1. Use rebuild-a."])
     }
 
-    @Test("A leader or a successor hides a cluster's remedy, but no follow code")
+    @Test("A leader or a successor hides a cluster's rebuild, but no follow code")
     func hidden() {
         #expect(chosen(serving("n1"), held("n2", first)).isEmpty)
         #expect(chosen(serving("n1", of: 8), held("n2", first)) == [first.text])
-        #expect(chosen(serving("n1"), held("n2", follow)) == [follow.text])
+        let diverged = Self.joining(7, from: 7, by: ["n2"])
+        #expect(chosen(serving("n1"), held("n2", first, diverged)) == [diverged.text])
         #expect(chosen(serving("n1", of: 8, follow), held("n2", first), held("n3", of: 9, second)) == [follow.text, second.text])
     }
 
     @Test("A cluster with a leader shows its promotions")
     func promotions() {
         #expect(chosen(serving("n1", promote), serving("n2", promote)) == [promote.text])
-        #expect(chosen(held("n0", follow), serving("n1", of: 8, follow, promote)) == [[follow, promote].paragraph])
-        #expect(chosen(serving("n1", of: 8, follow), serving("n2", of: 8, promote)) == [follow.text, promote.text])
+        #expect(chosen(serving("n1", of: 8, follow), serving("n3", of: 8, promote)) == [[follow, promote].paragraph])
+    }
+
+    @Test("One remedy names every member that is to follow, whoever has heard of it, and each with its own code")
+    func followers() {
+        func empty(_ name: String, _ steps: [Step]) -> MemberReport {
+            var report = held(name)
+            report.refusal = diagnosis(of: 8, steps, cause: .noCluster)
+            return report
+        }
+        let invitation = Self.joining(8, from: 7, by: ["n2", "n6"]) { $0.missing = ["n3", "n4", "n5"] }
+        let own = Self.joining(8, from: 7, by: ["n3"]) { $0.admissions = ["n3 h:3"] }
+        let older = held("n6", of: 5, Self.joining(8, from: 5, by: ["n6"]))
+        let remedies = HealthReport([serving("n1", of: 8, invitation), held("n2", wait), empty("n3", [own]), empty("n4", []), older])
+            .remedies
+        #expect(
+            remedies.map { $0.steps.map(\.members) } == [[["n2", "n3", "n4"], ["n6"]]] && remedies[0].codes == ["follow-87", "follow-85"])
+        #expect(remedies[0].text.contains("n5 is missing") && remedies[0].text.contains("'swiftwater add-server n3 h:3'"))
+    }
+
+    @Test("Rivals' codes are alternatives with revisions, after the backups, and the one that keeps more members comes first")
+    func rivals() {
+        func member(_ name: String, of cluster: ClusterID, revision: UInt64, _ steps: Step...) -> MemberReport {
+            serving(name, of: cluster) {
+                $0.diagnosis?.steps = steps
+                $0.diagnosis?.copies = [.init(member: name, cluster: cluster, revision: revision, writtenMs: 0)]
+            }
+        }
+        let leave = Self.joining(8, from: 7, by: ["n1"])
+        let report = HealthReport([
+            member("n1", of: 7, revision: 30, Self.joining(7, from: 8, by: ["n2"]), leave),
+            member("n2", of: 8, revision: 60, leave), member("n3", of: 8, revision: 61, leave),
+        ])
+        let steps = report.remedies.flatMap(\.steps)
+        #expect(report.remedies.count == 1 && steps.map(\.kind) == [.backUp, .follow, .follow])
+        #expect(steps.map(\.members) == [[], ["n1"], ["n2", "n3"]])
+        #expect(steps[1].text.contains("revision 61 on n2 and n3") && steps[2].text.hasPrefix("Or instead"))
+    }
+
+    @Test("Members that run and fail in TLS get no code, even if only one offers it")
+    func certificates() {
+        let failure = Step.correctingCertificates(of: ["n1", "n2"])
+        let start = Step(.start, members: ["n2", "n3"], text: "Start n2, n3.")
+        let texts = chosen(held("n1", failure, start, first), held("n2", failure))
+        #expect(texts == ["\(failure.text) Start n3, or check the network."])
     }
 
     @Test("Another cluster at a member's address counts only if it is the successor")
     func strangers() {
+        let follow = Self.joining(8, from: 7, by: ["n1"])
         let survivor = serving("n1", first, change: leaderless)
         let calledBack = stranger(follow) { $0.diagnosis?.rivals = [.init(name: "n1", cluster: 7, isHeld: false)] }
         for other in [stranger(), stranger(promote), calledBack] {
@@ -167,6 +222,13 @@ struct RemedyPrintingTests {
         sent.explanation = "no leader"
         sent.rivals = [.init(name: "n2", cluster: 8, isHeld: true)]
         sent.archiveProblem = "it is empty"
+        sent.member = "n1"
+        sent.deployment = .chart
+        sent.copies = [.init(member: "n2", cluster: 8, revision: 5, writtenMs: 6)]
+        sent.steps.append(
+            Self.joining(8, from: 7, by: []) {
+                ($0.missing, $0.namesakes, $0.admissions, $0.losesWrites, $0.isRelative) = (["n3"], ["n4"], ["n5 h:5"], true, false)
+            })
         let codec = Wire.Codec()
         #expect(try codec.encode(diagnosis: sent).withSpan { try codec.decodeDiagnosis($0) } == sent)
     }
@@ -186,9 +248,10 @@ struct RemedyPrintingTests {
 
     @Test("JSON has causes and remedies as values")
     func json() {
-        let remedy = #""remedies":[{"cluster_id":"0000000000000007","text":"Use rebuild-a.","codes":["rebuild-a"]}]}"#
+        let remedy = #""remedies":[{"cluster_id":"0000000000000007","text":"Use rebuild-a.","codes":["rebuild-a"],"#
+        let steps = #""steps":[{"kind":"rebuild","members":[],"codes":["rebuild-a"]}]}]}"#
         let json = HealthReport([held("n1", first)]).json.text
-        #expect(json.hasSuffix(#""causes":[{"members":["n1"],"text":"it is held"}],"# + remedy))
+        #expect(json.hasSuffix(#""causes":[{"members":["n1"],"text":"it is held"}],"# + remedy + steps))
     }
 
     @Test("A sign-in that cannot commit is a verdict, and a wrong password is none")

@@ -9,6 +9,7 @@ enum GatewayLimits {
     static let patience = Interval.milliseconds(4_500)
     /// Of one request to `/v1/cluster/assess`.
     static let assessedAnswers = 64
+    static let assessedItems = 2_048
     static let assessedBytes = 256 << 10
     /// The same for a request that may list or delete millions of keys. Without a leader it still fails early.
     static let bulkPatience = Interval.seconds(60)

@@ -26,7 +26,7 @@ extension Sabotage {
         case .deltaBaseBeyondVersion, .deltaBaseNotApplied: 22
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: 23
         case .newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive: 23
-        case .removalLeavesTooFew, .joinerFounds: 23
+        case .removalLeavesTooFew, .joinerFounds, .remedyOmitsEmpty, .formerMembersUnasked: 23
         case .usersAreNoData, .forceKeepsID, .forcesAgain, .copyRuns: 23
         case .setAsideWithoutQuorum, .soleVoterAsksNobody, .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes: 23
         case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: 23
@@ -136,6 +136,8 @@ extension Sabotage {
         case .promotedBehind: "a learner is promoted before it has caught up"
         case .newcomerInheritsVote: "an empty member gets the vote of the member that it replaces"
         case .removalLeavesTooFew: "a leader counts the silent voter that it removes among the working ones"
+        case .remedyOmitsEmpty: "the remedy leaves out the members that have no data"
+        case .formerMembersUnasked: "a forced member does not look for a rival at its former members' addresses"
         case .joinerFounds: "a host that joins by a name founds a cluster when no member answers there"
         case .replacedWithoutQuorum: "a leader that has lost its quorum replaces a lost member"
         case .emptyMajorityFounds: "empty members found a cluster without waiting for the others"
@@ -327,7 +329,7 @@ extension Sabotage {
         case .learnerPromotesItself, .promotedBehind: "dissertation 4.2.1"
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: "etcd, issue 3504; dissertation 3.8"
         case .newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive: "dissertation 3.8"
-        case .removalLeavesTooFew, .joinerFounds: "Swiftwater itself"
+        case .removalLeavesTooFew, .joinerFounds, .remedyOmitsEmpty, .formerMembersUnasked: "Swiftwater itself"
         case .usersAreNoData, .forceKeepsID, .forcesAgain, .copyRuns: "dissertation 3.8"
         case .setAsideWithoutQuorum, .soleVoterAsksNobody, .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes:
             "dissertation 3.8"

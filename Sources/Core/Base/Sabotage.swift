@@ -158,6 +158,8 @@
     case foundsOverArchive = "founds-over-archive"
     case removalLeavesTooFew = "removal-leaves-too-few"
     case joinerFounds = "joiner-founds"
+    case remedyOmitsEmpty = "remedy-omits-empty"
+    case formerMembersUnasked = "former-members-unasked"
 
     // Starting
     case usersAreNoData = "users-are-no-data"

@@ -21,12 +21,15 @@ public struct Assessment: Sendable {
 
     public struct Remedy: Equatable, Sendable {
         public let cluster: ClusterID
+        /// The harmless one comes first.
+        public let steps: [Diagnosis.Step]
+
         /// The values for `--recovery-choice` that it offers.
-        public let codes: [String]
+        public var codes: [String] { steps.flatMap(\.codes) }
         /// For JSON, which gives the cluster apart.
-        public let text: String
+        public var text: String { steps.paragraph }
         /// As it is shown.
-        public let paragraph: String
+        public var paragraph: String { "Remedy for cluster \(cluster): \(text)" }
     }
 
     /// Nil if no member gave one.
@@ -40,7 +43,7 @@ public struct Assessment: Sendable {
     public init(_ all: [Answer]) {
         let named = all.filter { !$0.isStranger }
         let answers = named + all.filter { stranger in stranger.isStranger && stranger.isUnnoticedSuccessor(of: named) }
-        remedies = Self.remedies(among: answers)
+        remedies = RemedyPlan(answers).remedies
         let best = Self.bestInformed(named)
         verdict = best?.health
         judge = best?.name
@@ -77,11 +80,16 @@ public struct Assessment: Sendable {
             // The members whose addresses lead elsewhere may well be running.
             let isMisdirected = !hasRival && answers.contains { $0.diagnosis?.cause == .misdirected }
             return remedies.isEmpty && !isMisdirected ? [step] : []
+        case .backUp: return remedies.contains { $0.steps.contains { $0.kind == .backUp } } ? [] : [step]
+        case .replace: return remedies.isEmpty || !isDown ? [step] : []
         case .start:
             let running = Set(answers.map(\.name))
-            let stopped = step.members.filter { !running.contains($0) }
-            let cutOff = step.members.filter(running.contains)
-            var steps: [Diagnosis.Step] = []
+            // An empty member may have greeted only some of the others before it exited.
+            let known = answers.flatMap { $0.health?.steps ?? [] }.filter { $0.kind == .replace }.flatMap(\.members)
+            let emptied = step.members.filter(known.contains)
+            let stopped = step.members.filter { !running.contains($0) && !emptied.contains($0) }
+            let cutOff = step.members.filter { running.contains($0) && !emptied.contains($0) }
+            var steps = emptied.isEmpty ? [] : corrected(MemberProblem.replacedDisk.step(for: emptied), isDown: isDown, by: answers)
             // A cluster that works still needs its stopped members.
             if !stopped.isEmpty, remedies.isEmpty || !isDown { steps.append(MemberProblem.unreachable.step(for: stopped)) }
             guard !cutOff.isEmpty else { return steps }
@@ -89,39 +97,6 @@ public struct Assessment: Sendable {
             return steps + [.init(.other, members: cutOff, text: "\(cutOff.listed) \(fact): check the network and the certificates.")]
         default: return [step]
         }
-    }
-
-    // MARK: Remedies
-
-    private static func remedies(among answers: [Answer]) -> [Remedy] {
-        let offers = answers.compactMap(Offer.init)
-        let current = offers.filter { offer in
-            // A member that is cut off does not know that its cluster works, or has been replaced.
-            let isLed = answers.contains { $0.hasLeader && $0.cluster == offer.cluster }
-            let isSettled = isLed || offers.contains { $0.supersedes(offer) }
-            return !isSettled || offer.has(.follow) || offer.has(.promote)
-        }
-        let candidates = current.map { disagreement(about: $0, among: current) ?? $0 }
-        var chosen: [Offer] = []
-        for offer in candidates.sorted(by: { $0.rank > $1.rank }) where !chosen.contains(where: { $0.covers(offer) }) {
-            let hasBetter = offer.codes.isEmpty && candidates.contains { $0.cluster == offer.cluster && !$0.codes.isEmpty }
-            if !hasBetter || offer.has(.promote) { chosen.append(offer) }
-        }
-        return chosen.map(\.remedy)
-    }
-
-    /// Members that reach each other agree on the best copy. Otherwise any of their codes might give up a better one.
-    private static func disagreement(about offer: Offer, among offers: [Offer]) -> Offer? {
-        let rebuilds = offers.filter { $0.cluster == offer.cluster && !$0.rebuildCodes.isEmpty }
-        let all = Set(rebuilds.flatMap(\.rebuildCodes))
-        let onlyFollows = offer.rebuildCodes.isEmpty && !offer.codes.isEmpty
-        guard !all.isEmpty, !onlyFollows, !rebuilds.contains(where: { $0.rebuildCodes == all }) else { return nil }
-        let names = rebuilds.map(\.member)
-        let text =
-            "\(names.listed) offer different rebuilds, so they do not all reach each other. Repair the network between them, and ask again."
-        var replaced = offer
-        replaced.diagnosis.steps = [.init(.wait, members: names, text: text)]
-        return replaced
     }
 }
 
@@ -133,44 +108,5 @@ extension Assessment.Answer {
         guard let diagnosis, !members.contains(where: { $0.rivals.contains { $0.cluster == cluster } }) else { return false }
         let replaced = members.map(\.cluster).filter { own in own != 0 && !rivals.contains { $0.cluster == own } }
         return diagnosis.steps.contains { $0.kind == .follow && replaced.contains($0.replaced) }
-    }
-}
-
-/// One member's remedy.
-private struct Offer {
-    let member: String
-    var diagnosis: Diagnosis
-
-    init?(_ answer: Assessment.Answer) {
-        guard let diagnosis = answer.diagnosis, diagnosis.remedy != nil else { return nil }
-        member = answer.name
-        self.diagnosis = diagnosis
-    }
-
-    var cluster: ClusterID { diagnosis.cluster }
-    var codes: [String] { diagnosis.steps.flatMap(\.codes) }
-    var rebuildCodes: Set<String> { Set(diagnosis.steps.filter { $0.kind == .rebuild }.flatMap(\.codes)) }
-    /// An offer can cover only those of its own rank or lower. Among equal codes, only one member may know of a step, such as its clock.
-    var rank: (Int, Int, Int) { (Set(codes).count, has(.promote) ? 1 : 0, diagnosis.steps.count) }
-
-    var remedy: Assessment.Remedy {
-        .init(cluster: cluster, codes: codes, text: diagnosis.steps.paragraph, paragraph: diagnosis.remedy ?? "")
-    }
-
-    func has(_ kind: Diagnosis.Step.Kind) -> Bool { diagnosis.steps.contains { $0.kind == kind } }
-
-    /// Whether this offer shows that the other's cluster has a successor. A member that also offers a rebuild is not sure of that. A
-    /// member that this one reaches has seen the same, and its own offer counts.
-    func supersedes(_ other: Offer) -> Bool {
-        guard !has(.rebuild), !diagnosis.rivals.contains(where: { $0.name == other.member && $0.cluster == other.cluster }) else {
-            return false
-        }
-        return diagnosis.steps.contains { $0.kind == .follow && $0.replaced == other.cluster }
-    }
-
-    /// Whether the other adds nothing to this one.
-    func covers(_ other: Offer) -> Bool {
-        guard has(.promote) || !other.has(.promote) else { return false }
-        return other.codes.isEmpty ? cluster == other.cluster : Set(codes).isSuperset(of: other.codes)
     }
 }

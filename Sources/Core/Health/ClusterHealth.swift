@@ -33,6 +33,7 @@ public struct ClusterHealth: Equatable, Sendable {
         case heldMembers = "held_members"
         case accessDiffers = "access_differs"
         case unprotected
+        case certificateExpiring = "certificate_expiring"
 
         var title: String {
             switch self {
@@ -55,6 +56,7 @@ public struct ClusterHealth: Equatable, Sendable {
             case .heldMembers: "Held members"
             case .accessDiffers: "Access settings differ"
             case .unprotected: "Unprotected"
+            case .certificateExpiring: "Certificate expiring"
             }
         }
     }
@@ -107,7 +109,7 @@ public struct ClusterHealth: Equatable, Sendable {
     static func rival(_ reason: String, isDown: Bool) -> ClusterHealth {
         let steps: [Diagnosis.Step] = [
             .other("If both clusters serve, their clients see different data."),
-            .init(.rebuild, text: "Back up both before you choose: see \(recoveryManual)."),
+            .init(.backUp, text: "Back up both before you choose: see \(recoveryManual)."),
         ]
         return ClusterHealth(isDown ? .down : .degraded, .rival, reason, steps, .rival)
     }

@@ -1,4 +1,5 @@
 public import Base
+public import Consensus
 
 /// Why a member does not serve, and what its operator can do. Programs decide by the fields, and only show the texts.
 public struct Diagnosis: Equatable, Sendable {
@@ -43,6 +44,11 @@ public struct Diagnosis: Equatable, Sendable {
             case other, wait, start, rebuild, follow, unset, restore, chooseTimeline, clearEarlierData, promote
             /// Only in a verdict, which promises that consistent reads work.
             case read
+            case correctCertificates, correctClock
+            /// The follow steps after it are alternatives, if they lead to different clusters.
+            case backUp
+            /// Only in a verdict.
+            case replace
 
             /// In JSON.
             public var name: String {
@@ -58,6 +64,10 @@ public struct Diagnosis: Equatable, Sendable {
                 case .clearEarlierData: "clear_earlier_data"
                 case .promote: "promote"
                 case .read: "read"
+                case .correctCertificates: "correct_certificates"
+                case .correctClock: "correct_clock"
+                case .backUp: "back_up"
+                case .replace: "replace"
                 }
             }
         }
@@ -69,6 +79,8 @@ public struct Diagnosis: Equatable, Sendable {
         public var codes: [String]
         /// The cluster whose data a follow code gives up; 0 for other steps.
         public var replaced: ClusterID
+        /// For steps of the kinds `follow` and `unset`.
+        public var joining: Joining?
         /// Whole sentences. Empty if the explanation says it all.
         public var text: String
 
@@ -81,7 +93,45 @@ public struct Diagnosis: Equatable, Sendable {
         }
     }
 
-    /// A member of another cluster that answers in the place of one of this cluster's, or counts this member as its own.
+    /// The facts from which a step with a follow code is worded.
+    public struct Joining: Equatable, Sendable {
+        /// The cluster to join.
+        public var cluster: ClusterID
+        public var code: String
+        /// Members that need the code too, but do not answer.
+        public var missing: [String] = []
+        /// The members whose names that cluster has given to other data. An administrator must remove those first.
+        public var namesakes: [String] = []
+        /// The arguments of each `add-server` that an administrator must run afterwards.
+        public var admissions: [String] = []
+        /// The members have writes that the cluster lacks.
+        public var losesWrites = false
+        /// False if the two clusters have no history in common.
+        public var isRelative = true
+
+        public init(cluster: ClusterID, code: String) {
+            self.cluster = cluster
+            self.code = code
+        }
+    }
+
+    /// What a serving member holds, for the choice between rivals.
+    public struct Copy: Equatable, Sendable {
+        public var member: String
+        public var cluster: ClusterID
+        public var revision: UInt64
+        /// About when its cluster last took a write, in milliseconds since 1970; 0 if it is not known to have taken any.
+        public var writtenMs: UInt64
+
+        public init(member: String, cluster: ClusterID, revision: UInt64, writtenMs: UInt64) {
+            self.member = member
+            self.cluster = cluster
+            self.revision = revision
+            self.writtenMs = writtenMs
+        }
+    }
+
+    /// A member of another cluster that answers in the place of a present or former member, or counts this member as its own.
     public struct Rival: Equatable, Sendable {
         public var name: String
         public var cluster: ClusterID
@@ -95,6 +145,9 @@ public struct Diagnosis: Equatable, Sendable {
         }
     }
 
+    /// The member's name. Empty until it has read its directory.
+    public var member = ""
+    public var deployment = Deployment.flags
     /// The cluster whose data the member has, or which it is to join; 0 if there is none.
     public var cluster: ClusterID = 0
     public var cause = Cause.none
@@ -103,13 +156,15 @@ public struct Diagnosis: Equatable, Sendable {
     /// The harmless one comes first.
     public var steps: [Step] = []
     public var rivals: [Rival] = []
+    /// This member's and its rivals', while it offers a choice between their clusters.
+    public var copies: [Copy] = []
     /// Why a member without a leader cannot tell what the archive holds of its cluster. Empty if it can, or has no archive.
     public var archiveProblem = ""
 
     public init() {}
 
     /// The steps as one paragraph.
-    public var remedy: String? { steps.paragraph.isEmpty ? nil : "Remedy for cluster \(cluster): \(steps.paragraph)" }
+    public var remedy: String? { steps.paragraph.isEmpty ? nil : Assessment.Remedy(cluster: cluster, steps: steps).paragraph }
 
     /// The explanation and the remedy, for the log, probes and refused clients.
     public var obstacle: String? {
@@ -120,8 +175,39 @@ public struct Diagnosis: Equatable, Sendable {
 
 extension Diagnosis.Step {
     static func other(_ text: String) -> Self { Self(.other, text: text) }
+
+    /// `members` are both ends of each link that fails.
+    public static func correctingCertificates(of members: [String]) -> Self {
+        let names = members.distinct.sorted()
+        let text = "TLS fails between \(names.listed): correct their certificates, revocation lists or trusted authorities."
+        return Self(.correctCertificates, members: names, text: text)
+    }
+
+    /// `FollowPlan` gives it its text.
+    public static func following(_ joining: Diagnosis.Joining, replacing replaced: ClusterID, by members: [String]) -> Self {
+        var step = Self(.follow, members: members, codes: [joining.code], replaced: replaced, text: "")
+        step.joining = joining
+        return step
+    }
+
+    /// The members have a follow code whose cluster does not answer them.
+    public static func unsetting(_ joining: Diagnosis.Joining, on members: [String], _ deployment: Deployment) -> Self {
+        let setting = deployment == .chart ? "recoveryChoice" : "the recovery choice"
+        let text = """
+            Start the members of cluster \(joining.cluster), which \(joining.code) names, or list them if they run at other addresses. \
+            If that cluster is gone for good, unset \(setting), and restart \(members.listed).
+            """
+        var step = Self(.unset, members: members, text: text)
+        step.joining = joining
+        return step
+    }
 }
 
 extension [Diagnosis.Step] {
     public var paragraph: String { map(\.text).filter { !$0.isEmpty }.joined(separator: " ") }
+}
+
+extension Array where Element: Equatable {
+    /// Each element once, in the order of its first occurrence. O(n²).
+    package var distinct: [Element] { reduce(into: []) { if !$0.contains($1) { $0.append($1) } } }
 }

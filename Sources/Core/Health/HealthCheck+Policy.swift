@@ -80,7 +80,7 @@ extension HealthCheck {
     private func differences(in settings: [SharedSetting], among names: [String]) -> [String] {
         settings.compactMap { setting in
             let given = names.compactMap { name in policies[name].flatMap(setting.value).map { (name: name, value: $0) } }
-            let values = given.map(\.value).reduce([String]()) { $0.contains($1) ? $0 : $0 + [$1] }
+            let values = given.map(\.value).distinct
             guard values.count > 1 else { return nil }
             let groups = values.map { value in "\(value) on \(given.filter { $0.value == value }.map(\.name).listed)" }
             return "\(setting.flag) is " + groups.joined(separator: ", but ")

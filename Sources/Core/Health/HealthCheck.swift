@@ -6,6 +6,9 @@ public struct HealthCheck: Sendable {
     private typealias Priority = ClusterHealth.Priority
     private typealias Step = Diagnosis.Step
 
+    /// Shorter than the notice in `status` and the log, because certificates that are renewed automatically last only days.
+    public static let expirySeconds = 86_400
+
     let name: String
     let members: [Configuration.Member]
     private let leader: String?
@@ -25,6 +28,10 @@ public struct HealthCheck: Sendable {
     public var servesLocalReads = true
     public var hasUsers = false
     public var isStoreFull = false
+    /// While the store is full: the voters with less memory or a lower `--quota` than others, and those whose limits are not known.
+    public var quotaLimits = QuotaLimits()
+    /// This member's certificate expires within `expirySeconds`, or has expired. `warnings` says so.
+    public var isCertificateExpiring = false
     public var isMirror = false
     public var hasLostMirror = false
     public var hasLossyLink = false
@@ -50,7 +57,7 @@ public struct HealthCheck: Sendable {
     }
 
     public var verdict: ClusterHealth {
-        var verdict = withAccessProblems(condition)
+        var verdict = withExpiry(withAccessProblems(condition))
         verdict.reason = ([verdict.reason] + warnings).joined(separator: "; ")
         return verdict
     }
@@ -63,6 +70,14 @@ public struct HealthCheck: Sendable {
         if verdict.level == .healthy { verdict = ClusterHealth(.degraded, first.condition, lead, [service], .accessProblem) }
         verdict.reason = ([verdict.reason] + problems.map(\.fact)).joined(separator: "; ")
         verdict.steps += problems.map { .other($0.advice) }
+        return verdict
+    }
+
+    private func withExpiry(_ verdict: ClusterHealth) -> ClusterHealth {
+        guard isCertificateExpiring else { return verdict }
+        var verdict = verdict
+        if verdict.level == .healthy { verdict = ClusterHealth(.degraded, .certificateExpiring, lead, [service], .accessProblem) }
+        verdict.steps.append(.other("Renew each such certificate, and its authority's if that expires first. No restart is needed."))
         return verdict
     }
 
@@ -117,7 +132,7 @@ public struct HealthCheck: Sendable {
             [Step.other("Writes and consistent reads fail on \(name) until it reaches a leader, which takes \(need).")] + localReads
         advice += signIns + (problems.isEmpty ? [.other("Check the members' disks and logs, and the network between them.")] : steps)
         // A voter that runs, or at whose address another process answers, is not known to be lost.
-        if voters.count(where: { problems[$0] != .unreachable }) < quorum {
+        if voters.count(where: { problems[$0]?.mayBeLost != true }) < quorum {
             advice.append(Step(.rebuild, text: "If a majority is lost for good, see \(ClusterHealth.recoveryManual)."))
         }
         let priority: Priority = isLeader ? .leader : problems[name] == nil ? .leaderless : .leaderlessWithOwnProblem
@@ -157,7 +172,8 @@ public struct HealthCheck: Sendable {
         let priority: Priority = isLeader ? .leader : .follower
         if isStoreFull {
             let limit = "Writes that grow the store fail until you delete keys or raise the quota."
-            return ClusterHealth(.degraded, .storeFull, "\(facts); the store is at its quota", [service, .other(limit)] + steps, priority)
+            let advice = [service] + ([limit] + quotaLimits.advice).map(Step.other) + steps
+            return ClusterHealth(.degraded, .storeFull, "\(facts); the store is at its quota", advice, priority)
         }
         if !problems.isEmpty {
             // A follower does not know how many of the other voters keep up.
@@ -237,7 +253,7 @@ public struct HealthCheck: Sendable {
 
     /// Each problem once, in the order of the members' names.
     private var distinctProblems: [MemberProblem] {
-        members.map(\.name).sorted().compactMap { problems[$0] }.reduce([]) { $0.contains($1) ? $0 : $0 + [$1] }
+        members.map(\.name).sorted().compactMap { problems[$0] }.distinct
     }
 
     private var findings: [String] { distinctProblems.map { $0.finding(about: names(with: $0)) } }

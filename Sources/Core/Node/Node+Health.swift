@@ -30,6 +30,7 @@ extension Node {
         check.servesLocalReads = view.configuration[view.id] != nil
         check.hasUsers = replica.isAuthOn
         check.isStoreFull = replica.space.isFull
+        if check.isStoreFull { check.quotaLimits = quotaLimits(at: replica.space.quotaBytes) }
         check.isMirror = replica.isMirror
         check.hasLostMirror = replica.hasLostMirror(at: now)
         if isAutomatic { check.targetVoters = targetVoters }
@@ -52,6 +53,8 @@ extension Node {
     func problem(of id: MemberID, _ view: View, at now: Instant) -> MemberProblem? {
         guard reaches(id) else {
             if let failure = peer(id)?.tlsFailure { return .refusesTLS(failure) }
+            // Under `--bootstrap auto`, the leader replaces such a member once it runs.
+            if peer(id)?.hasReplacedDisk == true, !isAutomatic { return .replacedDisk }
             return isRefused(by: id) ? .notServing : .unreachable
         }
         // Only a leader hears from the others regularly.

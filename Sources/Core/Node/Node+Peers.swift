@@ -22,8 +22,10 @@ public struct Peer: Sendable {
     var targetVoters = 0
     var isConnected = false
     var connectedAt = Instant.zero
-    /// Why TLS ended the last attempt to connect, if it did.
+    /// Why TLS ended the last attempt to connect, or the certificate failed the last greeting.
     var tlsFailure: String?
+    /// The last member that was heard under its name and address had another ID. That one may have exited since.
+    var hasReplacedDisk = false
     /// Its committed log contradicts this member's.
     var isForked = false
     /// When it is greeted again; `.never` while nothing is wrong, or while it is being asked.
@@ -125,8 +127,13 @@ extension Node {
         guard let peer = peer(id), peer.isConnected else { return }
         guard !peer.isGreeted else { return takeQuota(of: id, from: answer, &turn) }
         noteSignOfLife(of: id, in: answer)
+        if case .success(let hello) = answer {
+            update(id) { $0.tlsFailure = nil }
+            noteDisk(of: hello)
+        }
         switch answer {
         case .failure(let failure):
+            update(id) { $0.tlsFailure = failure.isOfTLS ? failure.reason : nil }
             complain(id, "failed the peer handshake: \(failure.reason)", into: &effects)
             if peer.hello?.from != id, isRedialDue(peer) { redial(id, objection: nil, into: &effects) }
         case .success(let hello) where hello.from != id && hello.name != peer.name:
@@ -155,6 +162,7 @@ extension Node {
             if hello.isReceiverRemoved { turn.removedAt = hello.configuration?.index ?? 0 }
             update(id) { [now] in
                 $0.isGreeted = true
+                $0.hasReplacedDisk = false
                 $0.greetedAt = now
                 $0.greetAt = .never
                 $0.complaint = ""
@@ -166,6 +174,13 @@ extension Node {
             // It stays connected: its vote still counts.
             if let objection = objection(toLevelOf: hello) { effects.notes.append(.refused(id, objection)) }
         }
+    }
+
+    /// Only the verdict on health reads this, so a greeting counts as well as an answer.
+    mutating func noteDisk(of hello: Hello) {
+        guard let member = replica.configuration[name: hello.name], member.sharesAddress(with: hello) else { return }
+        let isOfThisCluster = hello.cluster == 0 || hello.cluster == identity.cluster
+        update(member.id) { $0.hasReplacedDisk = isOfThisCluster && hello.from != $0.id && !$0.isGreeted }
     }
 
     /// A member that is starting does not say who it is, and another cluster may use the same names. Either may have the peer's old address.

@@ -1,5 +1,6 @@
 import Base
 public import Consensus
+public import Health
 import LogFormat
 import Replica
 
@@ -89,5 +90,15 @@ extension Node {
             let announced = replica.featureLevel >= .largerQuotas ? hello?.largerQuota ?? hello?.quota : hello?.quota
             return member.isVoter && (member.id == identity.member ? replica.ownQuota : announced) ?? .max <= quota
         }.map(\.name)
+    }
+
+    /// Who keeps the store's quota from rising above this.
+    public func quotaLimits(at quota: Int) -> QuotaLimits {
+        let all = replica.configuration.members.filter(\.isVoter)
+        var found = QuotaLimits()
+        found.absent = all.filter { $0.id != identity.member && peer($0.id)?.isGreeted != true }.map(\.name).sorted()
+        let small = voters(limitedTo: quota).filter { !found.absent.contains($0) }.sorted()
+        if small.count + found.absent.count < all.count { found.small = small }
+        return found
     }
 }

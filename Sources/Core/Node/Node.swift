@@ -168,6 +168,7 @@ public struct Node: ~Copyable {
         case .returnPath(let id, let isOpen): noteReturnPath(from: id, isOpen: isOpen, &turn, into: &effects)
         case .greetedBy(let hello):
             noteAddress(in: hello)
+            noteDisk(of: hello)
             noteQuota(announcedIn: hello)
             verifyClaim(of: hello, into: &effects)
             consider(hello, into: &effects)

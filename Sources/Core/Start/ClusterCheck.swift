@@ -35,7 +35,7 @@ struct ClusterCheck: Sendable {
         evidence.roster.expect(rules.places(for: evidence))
         let unwanted = evidence.roster.contacts.filter { $0.role == .expected && !rules.asks($0.name, given: evidence) }.map(\.name)
         let calls = evidence.roster.calls(now: evidence.now) { $0.role != .expected || !unwanted.contains($0.name) }
-        var orders = calls.map { StartOrder.greet($0, evidence.greeting) } + evidence.askGroup()
+        var orders = calls.map { StartOrder.greet($0, evidence.greeting) } + evidence.askGroup() + evidence.askFormerMembers()
         if !evidence.own.node.isLeader { evidence.archive.restoreObstacle = nil }
         if evidence.now >= evidence.archive.dueAt, let question = rules.archiveQuestion(given: evidence) {
             evidence.archive.dueAt = .never
@@ -104,6 +104,20 @@ struct ClusterCheck: Sendable {
         guard let found = evidence.forks.first(where: { $0.hasWrites && !evidence.hasOutlived(forkMs: $0.forkMs) })?.cluster else { return }
         guard exchange(&warnedOfSuccessor, with: found) != found else { return }
         notes.append(.warning("cluster \(found) has continued this member's cluster, and has taken writes: this data may be old"))
+    }
+
+    /// What this member and its rivals hold, as far as they serve.
+    var servedCopies: [Diagnosis.Copy] {
+        let own = evidence.own.isLed ? [evidence.hello(to: 0)] : []
+        return (own + evidence.rivals.filter(\.isLed).map(\.hello)).compactMap { hello in
+            guard let copy = hello.features.copy else { return nil }
+            // An election makes the log grow too, and a fork counts as activity. The earlier of the two times is the better estimate.
+            var writtenMs = min(copy.writtenMs, hello.features.record?.activeMs ?? 0)
+            if let lineage = hello.features.record?.lineage, !lineage.ancestors.isEmpty, !lineage.hasWrites(since: lineage.beganMs) {
+                writtenMs = 0
+            }
+            return Diagnosis.Copy(member: hello.name, cluster: hello.cluster, revision: copy.revision, writtenMs: writtenMs)
+        }
     }
 
     /// The rivals in words.

@@ -23,7 +23,7 @@ extension Start {
         let outset = Evidence.Outset(
             at: now, wallMs: wallMs, process: dice.next(), owner: place.advertisement.owner, hasChosenCluster: history.hasChosenCluster,
             storedWrite: log.map { $0.lastWrite?.index ?? $0.unreadThrough } ?? own.heldThrough,
-            dataMs: dataMs, joinedAt: directory.destination?.endpoint)
+            dataMs: dataMs, joinedAt: directory.destination?.endpoint, address: place.address)
         var check = ClusterCheck(Evidence(own, record(of: own.cluster), log, outset, settings))
         if own.form == .etcd {
             check.conversion = phase.conversion

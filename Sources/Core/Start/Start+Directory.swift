@@ -114,7 +114,7 @@ extension Start {
                 """
                 \(settings.directory) was restored as a new cluster of one, but the flags name other members \
                 (\(others.joined(separator: ", "))), and restoring each would give separate clusters. If this is the one to keep, move the \
-                other restored directories aside, and \(settings.choice.step(setting: "\(code)")). Under etcd's flags, \
+                other restored directories aside, and \(settings.choice.deployment.step(setting: "\(code)")). Under etcd's flags, \
                 you can instead run 'swiftwater etcd-snapshot', and restore its file on every member with etcdutl
                 """))
         return true

@@ -33,6 +33,7 @@ extension Start {
     /// The record of a new cluster that continues `old` behind this entry. `dataMs`: it is known to be later than this now.
     mutating func successor(of old: StartRecord, after index: Index, dataMs: UInt64, as id: ClusterID? = nil) -> StartRecord {
         var new = StartRecord(cluster: id ?? ClusterID(max(dice.next(), 1)), lineage: old.lineage.child(of: old.cluster, after: index))
+        new.formerMembers = old.formerMembers
         let earliestMs = Lineage.timeOfFork(after: dataMs, atMs: wallMs)
         new.lineage.begin(atMs: max(earliestMs, old.activeMs + 1, (old.hold?.forkMs ?? 0) + 1))
         return new

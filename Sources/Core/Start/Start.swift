@@ -164,11 +164,17 @@ public struct Start: Sendable {
 
     public var diagnosis: Diagnosis {
         var diagnosis = shown
+        diagnosis.member = ownName
+        diagnosis.deployment = settings.choice.deployment
         guard case .checking(let check) = phase else { return diagnosis }
         diagnosis.rivals = check.rivals
+        // They change with every write, so they are in no text that this member logs.
+        if shown.steps.contains(where: { $0.kind == .backUp }) { diagnosis.copies = check.servedCopies }
         if check.evidence.isLeaderless, let doubt = check.evidence.archiveDoubt { diagnosis.archiveProblem = doubt }
         return diagnosis
     }
+
+    private var ownName: String { settings.name ?? log?.identity.name ?? directory.identity?.name ?? "" }
 
     mutating func report(_ note: StartNote) { orders.append(.report(note)) }
 
@@ -179,7 +185,7 @@ public struct Start: Sendable {
         shown.cluster = cluster ?? phase.check?.evidence.cluster ?? 0
         shown.cause = obstacle?.cause ?? .none
         shown.explanation = obstacle?.text ?? ""
-        shown.steps = offered.steps(settings, isBlocked: obstacle != nil)
+        shown.steps = offered.steps(of: ownName, settings, isBlocked: obstacle != nil)
         if let text = shown.obstacle ?? shown.remedy, text != before, !isLogged { report(.warning(text)) }
     }
 }

@@ -42,13 +42,15 @@ public struct DirectoryFacts: Sendable {
 }
 
 public struct StartCall: Sendable {
+    /// Which roster takes the answer.
+    enum Purpose { case member, group, formerMember }
+
     /// Empty if it is not known who should answer.
     public let name: String
     public let endpoint: String
     /// The name that has resolved to `endpoint`.
     public internal(set) var group: HostPort?
-    /// The answer is for the `GroupSearch`.
-    var isForGroup = false
+    var purpose = Purpose.member
 }
 
 public enum StartEvent: Sendable {

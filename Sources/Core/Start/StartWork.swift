@@ -39,8 +39,8 @@ public enum StartWork: Sendable {
     case settle(Identity, WorkReply<LogSummary?>)
     /// The other founders are voters from the start, so the restored cluster serves nothing unless a majority is still empty.
     case restore(Identity, RestoreRequest, WorkReply<(log: LogSummary?, saved: StartRecord)>)
-    /// See `ForcedCluster`. It must not act unless the record is saved.
-    case force(StartRecord, WorkReply<LogSummary?>)
+    /// See `ForcedCluster`. It must not act unless the record is saved, with the members that it leaves.
+    case force(StartRecord, WorkReply<(log: LogSummary?, saved: StartRecord)>)
 
     // etcd's files
 
@@ -105,9 +105,9 @@ extension StartWork {
     }
 
     static func force(_ record: StartRecord) -> Self {
-        let reply = WorkReply<LogSummary?> { start, log in
-            start.recovered(log)
-            start.finishForcing(record)
+        let reply = WorkReply<(log: LogSummary?, saved: StartRecord)> { start, outcome in
+            start.recovered(outcome.log)
+            start.finishForcing(outcome.saved)
         }
         return .force(record, reply)
     }

@@ -29,8 +29,9 @@ public struct MarkerFile: Sendable {
 
     public func write(_ lines: [String] = []) throws(RealDirectory.Failure) { try write(lines, flags: O_TRUNC) }
 
-    /// For a line of constant length that fits in a sector. A crash leaves the old line or the new one, and a full disk has room for it.
-    public func overwrite(_ line: String) throws(RealDirectory.Failure) { try write([line], flags: 0) }
+    /// For a first line of constant length that fits in a sector. A crash leaves the old line or the new one, and a full disk has room
+    /// for it. The file never shrinks.
+    public func overwrite(_ lines: [String]) throws(RealDirectory.Failure) { try write(lines, flags: 0) }
 
     private func write(_ lines: [String], flags: Int32) throws(RealDirectory.Failure) {
         let file = DiskExecutor.Descriptor(try check("open", open(path, O_WRONLY | O_CREAT | flags | O_CLOEXEC | O_NOFOLLOW, 0o600)))

@@ -22,6 +22,8 @@ public final class TLSFilter: ByteFilter {
     public var speaksHTTP2 = true
     /// TLS has ended the connection, for example because of a certificate.
     public private(set) var hasComplained = false
+    /// The peer has sent its part of the handshake, or begun to.
+    public private(set) var hasHeardHandshake = false
     /// Whether the peer may speak without TLS, and does.
     public private(set) var isPlain = false
 
@@ -142,7 +144,7 @@ public final class TLSFilter: ByteFilter {
 
     private func refuse(_ reason: String) -> FilterFailure {
         count("certificate \(reason)")
-        return FilterFailure("its certificate \(reason)")
+        return failure("its certificate \(reason)")
     }
 
     /// The one that a BIO of ours belongs to.
@@ -214,6 +216,7 @@ public final class TLSFilter: ByteFilter {
     public static let handshakeRecord: UInt8 = 22
 
     private func shakeHands(first: UInt8?) throws(FilterFailure) {
+        if first == Self.handshakeRecord { hasHeardHandshake = true }
         ERR_clear_error()
         let result = SSL_do_handshake(connection)
         if result == 1, let objection = meetPeer() {

@@ -36,9 +36,9 @@ package enum OneCall {
         let message = Wire.Codec().encode(hello)
         channel = make(on: loop, to: address, by: member, pinnedTo: host, .hello, message, timeout: member.peerTimeouts.answer) { result in
             let answer = result.hello
-            let isOfTLS = channel.take()?.hasFailedInTLS ?? false
+            let isOfTLS = channel.take()?.wasRefusedInTLS ?? false
             guard case .failure(var failure) = answer else { return completion(answer) }
-            failure.isOfTLS = isOfTLS
+            if isOfTLS { failure.isOfTLS = true }
             // A member that is not ready may give no reason: it is outdated, or takes the caller for a stranger. It runs all the same.
             let isMemberRefusal = result.status.code == .unavailable && result.trailers[Metadata.notAppliedName] == "1"
             if isMemberRefusal, failure.cause == .other { failure.cause = .starting }
@@ -74,6 +74,11 @@ extension UnaryResult {
     }
 
     package var hello: Result<Hello, CallFailure> {
-        decoded { (span) throws(Wire.DecodeFailure) in try Wire.Codec().decodeHello(span) }
+        decoded { (span) throws(Wire.DecodeFailure) in try Wire.Codec().decodeHello(span) }.mapError { failure in
+            var failure = failure
+            // A member checks a certificate's purpose and name after the handshake. A greeting has no other credentials.
+            failure.isOfTLS = status.reason == .denied || status.code == .unauthenticated
+            return failure
+        }
     }
 }

@@ -42,7 +42,7 @@ final class PeerConnection {
         peers.engine.input.heard.removeAll { if case .streamEnded(id, _) = $0 { true } else { false } }
         peers.engine.input.heard.append(.disconnected(id))
         guard state == .transientFailure else { return }
-        peers.engine.input.heard.append(.connectFailed(id, tlsFailure: channel.hasFailedInTLS ? channel.lastFailure : nil))
+        peers.engine.input.heard.append(.connectFailed(id, tlsFailure: channel.wasRefusedInTLS ? channel.lastFailure : nil))
     }
 
     func close() {

@@ -57,7 +57,7 @@ final class RaftService {
             guard peers.faults?.answersHello(of: peer.name) ?? true else { return }
             if let caller = call.certificate, caller.name != peer.name, !peer.name.isEmpty {
                 let contradiction = "the peer claims to be '\(peer.name)', but its certificate names '\(caller.name)'"
-                return call.fail(Status(.permissionDenied, contradiction))
+                return call.fail(Status(.permissionDenied, contradiction, reason: .denied))
             }
             // What its clients wait for comes by it, and heartbeats when it leads.
             if peer.cluster == engine.node.identity.cluster, engine.node.replica.configuration[peer.from] != nil {

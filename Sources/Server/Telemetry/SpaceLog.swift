@@ -1,5 +1,6 @@
 import Base
 import EventLoop
+import Health
 import Keyspace
 import Logging
 import Node
@@ -30,8 +31,10 @@ struct SpaceLog {
         }
         let refused = store.requests.refusals[.noSpace, default: 0]
         if refused > refusals.count, now >= refusals.due {
+            let fact = "refusing writes at the store's quota of \(Self.size(current))"
+            let causes = store.engine.node.quotaLimits(at: current).advice.joined(separator: " ")
             log.warning(
-                "refusing writes at the store's quota of \(Self.size(current)): delete keys, or raise --memory or --quota on every member",
+                "\(fact): delete keys, or raise --memory or --quota on every member\(causes.isEmpty ? "" : ". \(causes)")",
                 metadata: ["store_bytes": "\(space.usedBytes)", "quota_bytes": "\(current)", "refused": "\(refused - refusals.count)"])
             refusals = (refused, now + Self.pause)
         }

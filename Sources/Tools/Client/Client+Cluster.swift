@@ -131,6 +131,7 @@ extension Client {
                 if result.trailers[Verdict.notAppliedTrailer] == "1" || result.status.reason == .unjudged { report.presence = .notServing }
                 if isRefused { report.presence = .wantsSignIn }
                 report.refusal = result.trailers.bytes(Wire.diagnosisTrailer).flatMap(diagnosis(in:))
+                report.name = report.refusal?.member ?? ""
                 report.otherCluster = otherCluster(at: endpoint)
                 return report
             }

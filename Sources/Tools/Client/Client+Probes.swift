@@ -1,6 +1,7 @@
 import Base
 import EventLoop
 import TLS
+import Health
 import Wire
 
 // A member's HTTP probes need no credentials, so they still answer when nobody can sign in.
@@ -21,6 +22,7 @@ extension Client {
         probed.answer = .failure(ClientError(.noAnswer, attempts: [.init(endpoint: report.endpoint, reason: reason, count: 1)]))
         probed.presence = whyNotReady == nil ? .wantsSignIn : .notServing
         probed.refusal = line(after: "\(Wire.diagnosisField): ").flatMap { Bytes(base64: $0) }.flatMap(diagnosis(in:)) ?? report.refusal
+        if probed.name.isEmpty { probed.name = probed.refusal?.member ?? "" }
         return probed
     }
 

@@ -28,6 +28,7 @@ extension SimulateReport {
             ("restarts", statistics.restarts), ("repairs", statistics.repairs), ("snapshots_installed", statistics.snapshotsInstalled),
             ("configurations", statistics.configurations), ("committed", statistics.committed), ("appends", statistics.appends),
             ("restores", statistics.restores), ("refused_restores", statistics.refusedRestores),
+            ("recoveries", statistics.recoveries), ("rivalries", statistics.rivalries), ("outsiders", statistics.outsiders),
             ("messages_sent", statistics.sent), ("messages_delivered", statistics.delivered),
             ("longest_gap_seconds", Double(statistics.longestGap.nanoseconds) / 1e9),
             ("faults", JSONText.of(Fault.Kind.allCases.map { (underscored($0.words), statistics.count(of: $0)) })),

@@ -84,6 +84,13 @@ struct SimulateReport: Sendable {
                 "archive       \(count(statistics.restores, "restores")), each equal to the store; \(statistics.refusedRestores) refused",
                 at: 2)
         }
+        if statistics.recoveries + statistics.rivalries + statistics.outsiders > 0 {
+            let counts = [
+                count(statistics.recoveries, "recoveries within two rounds"), count(statistics.rivalries, "rivalries with both alarms"),
+                count(statistics.outsiders, "clones and bystanders without one"),
+            ]
+            lines.insert("remedies      " + counts.joined(separator: ", "), at: 2)
+        }
         var rest = kinds[...]
         while !rest.isEmpty {
             lines.append("              " + rest.prefix(6).joined(separator: ", "))

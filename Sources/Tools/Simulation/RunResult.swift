@@ -77,6 +77,11 @@ public struct Statistics: Sendable, Equatable {
     public var restores = 0
     /// Restores by time that the archive could not place.
     public var refusedRestores = 0
+    /// Times that an operator has got all living members into one cluster by the printed remedy, in two rounds at most.
+    public var recoveries = 0
+    /// Pairs of rival clusters that both raised the alarm, and serving clones and bystanders that caused none.
+    public var rivalries = 0
+    public var outsiders = 0
     /// Entries that were committed.
     public var committed = 0
     public var virtualTime = Interval.zero

@@ -6,7 +6,7 @@ extension Statistics {
         let counts: [WritableKeyPath<Statistics, Int>] = [
             \.operations, \.succeeded, \.failed, \.unknown, \.retries, \.elections, \.sent, \.delivered, \.steps, \.restarts,
             \.repairs, \.snapshotsInstalled, \.configurations, \.appends, \.restores, \.refusedRestores, \.committed,
-            \.powerCutsAheadOfLog, \.corruptMessages,
+            \.powerCutsAheadOfLog, \.corruptMessages, \.recoveries, \.rivalries, \.outsiders,
         ]
         for count in counts { self[keyPath: count] += other[keyPath: count] }
         for kind in faults.indices { faults[kind] += other.faults[kind] }

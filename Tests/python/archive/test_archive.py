@@ -217,6 +217,18 @@ def test_the_golden_objects_are_as_the_format_is_documented():
     assert b"three" in contents and b"x" * 2000 in contents
 
 
+def test_timelines_show_their_members(archiving):
+    owners = []
+    for url in archiving.url, (archiving.directory / "staging").as_uri():
+        cluster, _ = archiving.cluster(url=url)
+        owners.append(f"{cluster[0].name}={cluster[0].endpoint}")
+        cluster[0].stop()
+    shutil.copytree(archiving.directory / "staging", archiving.archive, dirs_exist_ok=True)
+    assert sorted(timeline["members"] for timeline in archiving.timelines()) == sorted([owner] for owner in owners)
+    for text in archiving.tool("archive", "status", archiving.url).stdout, archiving.refusal(status=64):
+        assert all(owner in text for owner in owners), text
+
+
 @pytest.mark.parametrize(("change", "timelines"), [("none", 1), ("damage", 1), ("another value", 2)])
 def test_an_entry_of_the_same_index_term_and_time_is_compared_by_content(archiving, change, timelines):
     cluster, keys = archiving.cluster()

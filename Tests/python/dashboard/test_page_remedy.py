@@ -1,4 +1,4 @@
-"""A member chooses the page's remedies. RemedyPrintingTests has the rules."""
+"""A member builds the page's remedy. RemedyPrintingTests has the rules."""
 
 import json
 

@@ -1,6 +1,7 @@
 """The wiring of the advice around the recovery codes. Each test follows what is printed. The simulator's disasters test the rules."""
 
 import re
+import shutil
 
 import pytest
 from etcd_rig import http_get
@@ -8,6 +9,7 @@ from expect import eventually
 from members import Cluster, Daemon
 from recovery_steps import follow, keys, offered_step, printed, rebuild, restart_with, voters, write
 from switch_steps import kill
+from tls import SecureCluster
 from wrong_clock import WrongClock
 
 pytestmark = [pytest.mark.suite(seconds=120, slow=True), pytest.mark.cluster(failover=True)]
@@ -111,3 +113,65 @@ def test_a_survivor_with_a_slow_clock_still_holds_the_old_members(cluster):
         eventually(lambda member=member: "this member is held" in readyz(member), f"{member.name} is held", pause=0.2)
     follow(cluster, others)
     assert [keys(cluster, member) for member in cluster.members] == [["early", "rebuilt"]] * 3
+
+
+def test_two_forced_survivors_are_rivals_until_one_is_chosen(cluster):
+    *survivors, _ = cluster.members
+    write(cluster, "before", cluster.members)
+    cluster.kill()
+    for member in survivors:
+        member.flags.append("--force-new-cluster")
+        member.start().wait_until_ready().stop()
+        member.flags.pop()
+    for member in survivors:
+        write(cluster, member.name, [member.start().wait_until_ready()])
+    for member in survivors:
+        eventually(lambda member=member: "Or instead" in printed(cluster, [member], "health"), "the choice is offered", pause=0.2)
+        assert re.search(r"Back up both .* \(revision \d+ on n\d.* \(revision \d+ on n\d", printed(cluster, [member], "health"))
+    [loser], code = offered_step(cluster, "follow", survivors, at=survivors)
+    [winner] = set(survivors) - {loser}
+    restart_with(loser, code).wait_until_ready()
+    assert keys(cluster, loser) == ["before", winner.name]
+    eventually(lambda: "rival" not in printed(cluster, survivors, "health"), "the alarm ends", pause=0.2)
+
+
+def test_one_remedy_names_held_and_empty_members(cluster):
+    survivor, held, empty = cluster.members
+    write(cluster, "k", cluster.members)
+    kill([held, empty])
+    shutil.rmtree(empty.data)
+    assert rebuild(cluster) is survivor
+    held.start()
+    # An old member that has yet to find its successor would refuse the empty one.
+    eventually(lambda: "this member is held" in readyz(held), "n2 is held", pause=0.2)
+    empty.start()
+    eventually(lambda: "restart n2, n3 with" in printed(cluster), "the remedy names both", pause=0.2)
+    assert printed(cluster).count("Remedy") == 1
+    follow(cluster, [held, empty])
+    assert [keys(cluster, member) for member in cluster.members] == [["k"]] * 3
+
+
+def test_a_replaced_disk_is_not_to_be_started(cluster):
+    *others, emptied = cluster.members
+    emptied.kill()
+    shutil.rmtree(emptied.data)
+    assert emptied.start().wait_for_exit() != 0
+    command = eventually(lambda: re.search("'swiftwater (remove-server n3)'", printed(cluster, others, "health")), "the step is printed")[1]
+    assert "Start n3" not in printed(cluster, others, "health")
+    cluster.cli(*command.split(), at=others)
+    emptied.kill()
+    assert Daemon(cluster, "n3", endpoint=emptied.endpoint, flags=["--join", others[0].endpoint]).start().wait_until_ready()
+    eventually(lambda: printed(cluster, others, "health").startswith("healthy"), "the cluster is whole")
+
+
+def test_a_revoked_member_fails_in_tls_on_both_sides():
+    with SecureCluster(failover=True) as cluster:
+        *pair, lost = cluster.members
+        lost.kill()
+        cluster.certificates.make("revoke", "n2")
+
+        def is_told():
+            text = printed(cluster, pair, "health")
+            return "n1 refuses TLS" in text and "n2 refuses TLS (its certificate is revoked)" in text and text
+        text = eventually(is_told, "both members name TLS", pause=0.2)
+        assert "TLS fails between n1 and n2" in text and "rebuild-" not in text, text

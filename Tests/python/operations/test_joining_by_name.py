@@ -82,7 +82,7 @@ def test_a_certificate_may_name_the_group_or_the_address(rig, kind, host):
     addresses = [free_address(), free_address()]
     group = ["--join", addresses[0].replace("127.0.0.1", "localhost")]
     members = []
-    for name, address in zip(["n1", "n2"], addresses):
+    for name, address in zip(["n1", "n2"], addresses, strict=True):
         advertised = address.replace("127.0.0.1", host)
         listed = ["--initial-cluster", f"n1={advertised}"] if name == "n1" else []
         files = ca.issue(name, hosts=f"{kind}:{host}").for_swiftwater

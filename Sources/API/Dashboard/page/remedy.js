@@ -1,9 +1,11 @@
-// The remedies below the banner. A member chooses among them, and corrects the verdict's advice (Assessment.swift).
+// The remedies below the banner. A member builds them from all members' facts, and corrects the verdict's advice (Assessment.swift).
 
 import { $, h } from './dom.js';
 import { LOOK_MS } from './feed.js';
 
 const RETRY_MS = 1_000;
+// The rivals' revisions in a remedy are refreshed this often.
+const REFRESH_MS = 10_000;
 
 // For a member that is the only one to answer.
 export function remediesIn({ diagnosis }) {
@@ -14,6 +16,7 @@ export function remediesIn({ diagnosis }) {
 export class Assessor {
   #question = null;
   #failedAt = -Infinity;
+  #answeredAt = -Infinity;
   #isAsking = false;
   #assessment = null;
 
@@ -31,8 +34,9 @@ export class Assessor {
       this.#question = this.#assessment = null;
       return { advice, remedies: [] };
     }
-    const question = JSON.stringify(answers);
-    if (question !== this.#question) this.#ask(question, answers);
+    const question = JSON.stringify(answers, (key, value) => (key === 'copies' ? value.length : value));
+    const isStale = answers.some(({ diagnosis }) => diagnosis?.copies?.length) && performance.now() - this.#answeredAt > REFRESH_MS;
+    if (question !== this.#question || isStale) this.#ask(question, answers);
     const isCorrected = question === this.#question && level && !isWell;
     return { advice: (isCorrected && this.#assessment.advice) || advice, remedies: this.#assessment?.remedies ?? [] };
   }
@@ -46,6 +50,7 @@ export class Assessor {
     try {
       this.#assessment = await api.send(feed.origin(name), '/v1/cluster/assess', { answers }, { patienceMs: LOOK_MS });
       this.#question = question;
+      this.#answeredAt = performance.now();
     } catch {
       this.#question = this.#assessment = null;
       this.#failedAt = performance.now();

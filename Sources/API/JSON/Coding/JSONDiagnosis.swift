@@ -6,7 +6,7 @@ extension Diagnosis: JSONWritable, JSONReadable {
     var json: JSONOutput {
         .object([
             "cluster_id": JSONIdentity(cluster.rawValue), "cause": cause.name, "explanation": explanation, "steps": steps, "rivals": rivals,
-            "archive_problem": archiveProblem,
+            "archive_problem": archiveProblem, "member": member, "deployment": deployment.rawValue, "copies": copies,
         ])
     }
 
@@ -19,6 +19,9 @@ extension Diagnosis: JSONWritable, JSONReadable {
         cause = Cause.allCases.first { $0.name == name } ?? .starting
         steps = try fields.find("steps") ?? []
         rivals = try fields.find("rivals") ?? []
+        member = try fields.find("member") ?? ""
+        deployment = try fields.find("deployment", as: String.self).flatMap(Deployment.init(rawValue:)) ?? .flags
+        copies = try fields.find("copies") ?? []
     }
 }
 
@@ -26,6 +29,7 @@ extension Diagnosis.Step: JSONWritable, JSONReadable {
     var json: JSONOutput {
         .object([
             "kind": kind.name, "members": members, "codes": codes, "replaced_cluster_id": JSONIdentity(replaced.rawValue), "text": text,
+            "joining": joining,
         ])
     }
 
@@ -36,6 +40,39 @@ extension Diagnosis.Step: JSONWritable, JSONReadable {
         members = try fields.names("members")
         codes = try fields.names("codes")
         replaced = try fields.cluster("replaced_cluster_id")
+        joining = try fields.find("joining")
+    }
+}
+
+extension Diagnosis.Joining: JSONWritable, JSONReadable {
+    var json: JSONOutput {
+        .object([
+            "cluster_id": JSONIdentity(cluster.rawValue), "code": code, "missing": missing, "namesakes": namesakes,
+            "admissions": admissions, "loses_writes": losesWrites, "unrelated": !isRelative,
+        ])
+    }
+
+    init(json: JSONText) throws {
+        let fields = try Fields(ignoringUnknown: json)
+        try self.init(cluster: fields.cluster("cluster_id"), code: fields.get("code"))
+        missing = try fields.names("missing")
+        namesakes = try fields.names("namesakes")
+        admissions = try fields.names("admissions")
+        losesWrites = try fields.find("loses_writes") ?? false
+        isRelative = try fields.find("unrelated", as: Bool.self) != true
+    }
+}
+
+extension Diagnosis.Copy: JSONWritable, JSONReadable {
+    var json: JSONOutput {
+        .object(["member": member, "cluster_id": JSONIdentity(cluster.rawValue), "revision": revision, "written_ms": writtenMs])
+    }
+
+    init(json: JSONText) throws {
+        let fields = try Fields(ignoringUnknown: json)
+        try self.init(
+            member: fields.get("member"), cluster: fields.cluster("cluster_id"), revision: fields.get("revision"),
+            writtenMs: fields.get("written_ms"))
     }
 }
 
@@ -75,6 +112,16 @@ extension Assessment.Answer: JSONReadable {
         hasLeader = try fields.find("leader", as: String.self)?.isEmpty == false
         health = try fields.find("health")
         diagnosis = try fields.find("diagnosis")
+        if let own = diagnosis?.member, !own.isEmpty { name = own }
+    }
+
+    /// The lists that an assessment compares with each other.
+    var itemCount: Int {
+        let steps = (diagnosis?.steps ?? []) + (health?.steps ?? [])
+        let names = steps.map { step in
+            step.members.count + (step.joining.map { $0.missing.count + $0.namesakes.count + $0.admissions.count } ?? 0)
+        }
+        return names.reduce(steps.count + (diagnosis?.copies.count ?? 0), +)
     }
 }
 

@@ -38,10 +38,14 @@ enum ClusterAPI {
             let answers: [Assessment.Answer] = try fields.get("answers")
             let most = GatewayLimits.assessedAnswers
             guard answers.count <= most else { throw fields.fail("answers", "must have at most \(most) items") }
+            let mostItems = GatewayLimits.assessedItems
+            guard answers.reduce(0, { $0 + $1.itemCount }) <= mostItems else {
+                throw fields.fail("answers", "must have at most \(mostItems) steps and names")
+            }
             return Assessment(answers)
         } then: { (assessment: Assessment) in
             let remedies = assessment.remedies.map {
-                ["cluster_id": JSONIdentity($0.cluster.rawValue), "text": $0.paragraph, "codes": $0.codes] as JSONObject
+                ["cluster_id": JSONIdentity($0.cluster.rawValue), "text": $0.paragraph, "codes": $0.codes, "steps": $0.steps] as JSONObject
             }
             call.respond(["advice": assessment.verdict?.advice ?? "", "remedies": remedies])
         }

@@ -1,4 +1,5 @@
 @_spi(Sabotage) public import Base
+import Consensus
 import Keyspace
 import Replica
 
@@ -102,9 +103,11 @@ extension Archive {
             return RecoveryChoice.code("restore", for: ["\(chosen.timeline)"] + others.sorted())
         }
         guard let place = candidates.count == 1 ? 0 : codes.firstIndex(where: request.choice.accepts) else {
-            let lines = zip(candidates, codes).map { "\n  \($1): timeline \($0.timeline), through \($0.end)" }
+            let lines = zip(candidates, codes).map {
+                "\n  \($1): timeline \($0.timeline), through \($0.end)\(membersText(of: $0.timeline))"
+            }
             var question = ArchiveError(
-                .usage, "\(problem). To restore one of them, \(request.choice.step(setting: "CODE")):" + lines.joined())
+                .usage, "\(problem). To restore one of them, \(request.choice.deployment.step(setting: "CODE")):" + lines.joined())
             question.codes = codes
             throw question
         }

@@ -29,6 +29,8 @@ public struct Relatives: Sendable {
     public var ownEnd: ArchivePoint?
     /// That timeline; nil if it needs another key.
     public var ownTimeline: Timeline?
+    /// The same timeline, if it needs another key.
+    public var lockedTimeline: Timeline?
     /// It has no timeline of any cluster.
     public var isEmpty = false
 }
@@ -54,6 +56,7 @@ extension Archive {
             found.ownMs = branch.lastMs
             found.ownEnd = branch.end
             found.ownTimeline = branch.isReadable ? timeline : nil
+            found.lockedTimeline = branch.isReadable ? nil : timeline
         }
         return found
     }

@@ -47,7 +47,8 @@ extension Archive {
         catalogs.map { catalog in
             let key = catalog.timeline.keyID.map { ", needs key \($0)" } ?? ", not encrypted"
             let (base, end) = (catalog.bases.first.map { ", with a base at \($0.end)" }, catalog.end.map { ", through \($0)" })
-            return "\n  \(catalog.timeline)\(base ?? "")\(end ?? "")\(catalog.timeline.keyID == cipher?.keyID ? "" : key)"
+            let details = catalog.timeline.keyID == cipher?.keyID ? membersText(of: catalog.timeline) : key
+            return "\n  \(catalog.timeline)\(base ?? "")\(end ?? "")\(details)"
         }.joined()
     }
 
@@ -69,7 +70,7 @@ extension Archive {
         guard !all.isEmpty else { throw ArchiveError(.notHeld, "nothing has been archived there") }
         let chosen = all.filter { named == nil || named == "\($0)" || named == "\($0.cluster)" }
         guard !chosen.isEmpty else {
-            throw ArchiveError(.usage, "the archive has no such timeline. It has: " + all.map(\.description).joined(separator: ", "))
+            throw ArchiveError(.usage, "the archive has no such timeline. It has:" + all.map { "\n  \($0)\(membersText(of: $0))" }.joined())
         }
         return chosen
     }

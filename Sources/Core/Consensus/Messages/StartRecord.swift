@@ -36,9 +36,12 @@ public struct StartRecord: Sendable, Equatable {
     public var hold: Hold?
     /// The member is being forced out of the lineage's parent, into `cluster`.
     public var isForcing = false
+    /// The members that a force or a rebuild has left behind, and this one as it was then. Only the file has them.
+    public var formerMembers: [Configuration.Member] = []
 
     /// With its line end, the file fills one sector.
     private static let lineBytes = 511
+    private static let mostFormerMembers = 32
 
     public init(cluster: ClusterID, lineage: Lineage = Lineage()) {
         self.cluster = cluster
@@ -65,7 +68,7 @@ public struct StartRecord: Sendable, Equatable {
         hold = Hold.Cause(rawValue: String(fields[4])).map { Hold(cause: $0, rival: ClusterID(numbers[2]), forkMs: numbers[3]) }
     }
 
-    /// The file's only line.
+    /// The file's first line.
     public var line: String {
         let text = "\(text),\(String(activeThrough.rawValue, radix: 16))"
         let signed = "\(text) \(Self.checksum(of: text))"
@@ -82,5 +85,33 @@ public struct StartRecord: Sendable, Equatable {
         var sum = CRC32C()
         sum.add(Bytes(utf8: text))
         return String(sum.value, radix: 16)
+    }
+}
+
+extension StartRecord {
+    /// Notes the members of the cluster that this member leaves. It keeps those of earlier clusters, unless it has moved since.
+    public mutating func leave(_ members: [Configuration.Member], as id: MemberID) {
+        let hasStayed = formerMembers.contains { old in old.id == id && members.contains { $0.id == id && $0.sharesAddress(with: old) } }
+        let earlier = formerMembers.filter { old in hasStayed && !members.contains { $0.id == old.id || $0.sharesAddress(with: old) } }
+        let left = members.map { Configuration.Member(id: $0.id, name: $0.name, address: $0.endpoint) }
+        formerMembers = Array((left + earlier).prefix(Self.mostFormerMembers))
+    }
+
+    /// The whole file. Earlier releases read and overwrite only the first line.
+    public var lines: [String] {
+        let members = formerMembers.map { "\(cluster) \(String($0.id.rawValue, radix: 16)) \($0.address) \($0.name)" }
+        return [line] + members.map { "\(Self.checksum(of: $0)) \($0)" }
+    }
+
+    /// The file is overwritten in place, so it may end with the lines of another cluster, or with part of one.
+    public init?(lines: [String]) {
+        guard let record = lines.first.flatMap(StartRecord.init(line:)) else { return nil }
+        self = record
+        for line in lines.dropFirst() {
+            let words = line.split(separator: " ", maxSplits: 4, omittingEmptySubsequences: false).map(String.init)
+            guard words.count == 5, words[0] == Self.checksum(of: words.dropFirst().joined(separator: " ")) else { continue }
+            guard words[1] == "\(cluster)", let id = UInt64(words[2], radix: 16) else { continue }
+            formerMembers.append(Configuration.Member(id: MemberID(id), name: words[4], address: words[3]))
+        }
     }
 }

@@ -10,10 +10,10 @@ import Storage
 /// the old peers may return with a majority and a higher term, and could otherwise overwrite this log.
 public enum ForcedCluster {
     /// Safe to repeat. Returns nil, and changes nothing, if no configuration has the member.
-    /// `announce` runs once the data is known to be intact, before the first change.
+    /// `announce` runs once the data is known to be intact, before the first change. It is given the last configuration with the member.
     public static func force(
         _ recovered: Recovered, in directory: some DirectoryImage, as cluster: ClusterID, limits: StorageLimits = StorageLimits(),
-        announce: () throws -> Void
+        announce: (Configuration) throws -> Void
     ) throws -> Recovered? {
         var identity = recovered.identity
         var known = recovered.bootstrap.map { [$0] } ?? []
@@ -25,8 +25,9 @@ public enum ForcedCluster {
             (known, timeMs) = ([point.configuration.configuration], max(timeMs, point.timeMs))
         }
         known += recovered.configurations.filter { $0.index > recovered.snapshot?.index ?? 0 }.map(\.configuration)
-        guard let alone = known.last(where: { $0[identity.member] != nil })?.reduced(to: identity.member) else { return nil }
-        try announce()
+        guard let last = known.last(where: { $0[identity.member] != nil }) else { return nil }
+        try announce(last)
+        let alone = last.reduced(to: identity.member)
         // The id changes first: after a crash between the two writes the member is cut off, but cannot lead.
         identity.cluster = cluster
         let renamed = try Storage.rewrite(recovered, in: directory, limits: limits) { $0.write(token: 1, identity: identity) }

@@ -27,7 +27,8 @@ extension Start {
     mutating func convertAlone(as rebuilt: StartRecord? = nil, jumpingTo base: Index? = nil) {
         guard var conversion = phase.conversion else { return }
         let etcd = conversion.etcd
-        let record = rebuilt ?? successor(of: record(of: etcd.cluster), after: etcd.copy.end.index.next, dataMs: forcedDataMs)
+        var record = rebuilt ?? successor(of: self.record(of: etcd.cluster), after: etcd.copy.end.index.next, dataMs: forcedDataMs)
+        record.leave(etcd.members, as: etcd.copy.member)
         conversion.isForced = rebuilt == nil && !etcd.isAlone
         phase = .converting(conversion)
         carryOut(conversion.alone(in: record.cluster, jump: base.map { ConversionPlan.Jump(base: $0, nowMs: wallMs) }))

@@ -4,8 +4,8 @@ import Node
 
 // Every member that the data records may have been replaced since. The group's name leads to the present ones.
 extension Evidence {
-    /// Between two calls of a leader that only looks for a rival. It is shorter than `callersKept`.
-    private static let rivalPause = Interval.seconds(5)
+    /// Between two calls of a member that only looks for a rival. It is shorter than `callersKept`.
+    static let rivalPause = Interval.seconds(5)
 
     /// Every known member has answered, and the group's name leads to no other.
     var haveAllAnswered: Bool { roster.haveAllAnswered && group.haveAllCallsEnded }

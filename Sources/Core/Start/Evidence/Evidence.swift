@@ -21,6 +21,8 @@ struct Evidence: Sendable {
         let dataMs: UInt64
         /// Where the member asks to be admitted, if the flags do not say.
         let joinedAt: String?
+        /// As the flags have it. The greeting may have the recorded one instead.
+        let address: HostPort
     }
 
     /// How long a caller that this member does not know is called back.
@@ -36,6 +38,8 @@ struct Evidence: Sendable {
     var record: StartRecord
     var roster = Roster()
     var group: GroupSearch
+    /// See `Evidence+FormerMembers`.
+    var formerRoster = Roster()
     var archive: ArchiveListing
     var activity: Activity
     /// The members of its configuration that have greeted it, and when each last did.
@@ -82,7 +86,15 @@ struct Evidence: Sendable {
     /// Why a member without a leader cannot tell how much the archive holds of its cluster; nil if it can, or has no archive.
     var archiveDoubt: String? {
         guard let url = settings.archive, limits.sabotage != .missingArchiveTrusted else { return nil }
-        return (isArchiveCurrent ? archive.doubt : "does not answer").map { "\(url) \($0)" }
+        return (isArchiveCurrent ? archive.doubt ?? missingKey : "does not answer").map { "\(url) \($0)" }
+    }
+
+    /// Names the key of the archived writes that no copy within reach has, if this member lacks it.
+    private var missingKey: String? {
+        guard let timeline = archive.relatives?.lockedTimeline, let end = archive.copy?.end else { return nil }
+        guard !reachableCopies.contains(where: { $0.state.end >= end }) else { return nil }
+        guard let key = timeline.keyID else { return "goes on without a key, but this member has an --archive-key-file" }
+        return "goes on under key \(key), which this member's --archive-key-file does not hold"
     }
 
     // MARK: Who has answered
@@ -111,7 +123,8 @@ struct Evidence: Sendable {
         features.isWaking = !activity.isAwake
         features.copy = own.copy
         features.needsAdministrator = own.node.mayNeedAdministrator
-        features.sources = isArchiveCurrent && archive.doubt == nil ? .archive : .directory
+        let readsArchive = isArchiveCurrent && archive.doubt == nil && archive.relatives?.lockedTimeline == nil
+        features.sources = readsArchive ? .archive : .directory
     }
 
     func hello(to peer: MemberID) -> Hello {
@@ -170,7 +183,7 @@ struct Evidence: Sendable {
         if next.node.isAheadOfDisk { own.copy.revision = last.revision }
     }
 
-    /// Calls back a member of another cluster that counts this one as its own, and a fellow for which `callsBack` is true.
+    /// Calls back a member of another cluster that counts this one as its own or was once a member here, and a fellow for which `callsBack` is true.
     mutating func greeted(by caller: Hello, callsBack: (Hello, Evidence) -> Bool) {
         let isFellow = caller.cluster == cluster && caller.from != own.id
         if isFellow, caller.features.isWaking { restartSeenUntil = now + Self.callersKept }
@@ -180,12 +193,14 @@ struct Evidence: Sendable {
         if caller.cluster != cluster, caller.continues(cluster) { roster.hurry(caller.name, nowIn: caller.cluster) }
         guard caller.cluster != 0, owner == nil || caller.features.owner == owner else { return }
         guard Configuration.isName(caller.name), HostPort(caller.address) != nil, !caller.sharesAddress(with: own.hello) else { return }
-        guard isFellow ? callsBack(caller, self) : caller.cluster != cluster && caller.counts(own.hello) else { return }
+        let mayBeRival = caller.cluster != cluster && (caller.counts(own.hello) || own.configuration.removed.contains(caller.from))
+        guard isFellow ? callsBack(caller, self) : mayBeRival else { return }
         roster.mention((caller.name, [caller.endpoint(at: caller.address)]), until: now + Self.callersKept)
     }
 
     mutating func heard(_ outcome: Result<Hello, CallFailure>, to call: StartCall) {
-        guard !call.isForGroup else { return heardAtGroup(outcome, to: call) }
+        if call.purpose == .group { return heardAtGroup(outcome, to: call) }
+        if call.purpose == .formerMember { return heardFromFormerMember(outcome, to: call) }
         // Evidence matters most at first, and a failed call is cheap. A conversion waits for its peers' answers to change.
         let hasFailed = (try? outcome.get()) == nil || outcome.busyHello != nil
         let isUrgent = own.form == .etcd || hasFailed && !activity.isAwake && now < outset.at + limits.urgency

@@ -30,7 +30,7 @@ struct GroupSearch: Sendable {
     mutating func orders(now: Instant, isWanted: Bool = true, greeting: () -> Hello) -> [StartOrder] {
         var orders = roster.calls(now: now) { _ in isWanted }.map { call in
             StartOrder.greet(
-                StartCall(name: call.name, endpoint: call.endpoint, group: call.name.isEmpty ? nil : name, isForGroup: true), greeting())
+                StartCall(name: call.name, endpoint: call.endpoint, group: call.name.isEmpty ? nil : name, purpose: .group), greeting())
         }
         if let name, isWanted, now >= lookUpAt {
             lookUpAt = .never

@@ -45,7 +45,7 @@ struct PeerAnswer: Sendable {
 
 extension Hello {
     /// Whether the member belongs to that cluster, or to a descendant.
-    func continues(_ other: ClusterID) -> Bool { cluster == other || features.record?.lineage.forkMs(from: other) != nil }
+    package func continues(_ other: ClusterID) -> Bool { cluster == other || features.record?.lineage.forkMs(from: other) != nil }
 
     /// Whether the sender's configuration has a member at the other's address.
     func counts(_ other: Hello) -> Bool { configuration?.configuration.members.contains(where: other.sharesAddress) ?? false }

@@ -1,4 +1,4 @@
-import Base
+@_spi(Sabotage) import Base
 import Consensus
 import Node
 
@@ -44,10 +44,11 @@ extension ClusterSearch {
             if let destination { return (destination.cluster, [.restore(archived: nil)]) }
             return code.map { ($0.cluster, [.unset($0)]) } ?? (0, [])
         }
+        if sabotage == .remedyOmitsEmpty, roster.answers.contains(where: \.isHeld) { return (0, []) }
         let recovered = roster.answers.first {
             $0.isLed && $0.record?.lineage.ancestors.isEmpty == false && $0.configuration[name: own.name] == nil
         }
         guard !settings.isAutomatic, let recovered, let parent = recovered.record?.lineage.ancestors.first?.cluster else { return (0, []) }
-        return (recovered.cluster, [.follow(Remedy.Follow(recovered.hello, replacing: parent, by: [hello(to: 0)], settings))])
+        return (recovered.cluster, [.follow(Remedy.Follow(recovered.hello, replacing: parent, by: [hello(to: 0).follower], settings))])
     }
 }

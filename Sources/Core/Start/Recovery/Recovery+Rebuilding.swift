@@ -36,7 +36,7 @@ extension Recovery {
         let prefix = Remedy.Rebuild.prefix(for: holder.id, of: cluster, endingAt: holder.state.end)
         // A rival that can hold this member could hold the rebuilt cluster too.
         let competitors = evidence.rivals.filter { !evidence.isBystander($0) && (settings.isAutomatic || $0.cluster == rival) }
-        let unusable = better == nil ? nil : "\(settings.archive ?? "") cannot be restored here"
+        let unusable = better == nil ? nil : "\(settings.archive ?? "") has later writes, which this rebuild does not restore"
         return Remedy.Rebuild(
             member: holder.name, code: prefix + RecoveryChoice.code("", for: facts).suffix(Remedy.Rebuild.factDigits), timeline: timeline,
             copy: timeline == nil ? holder.state : better ?? holder.state, isDamaged: holder.isDamaged,

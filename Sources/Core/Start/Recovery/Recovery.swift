@@ -1,6 +1,7 @@
 import Archive
 @_spi(Sabotage) import Base
 import Consensus
+import Health
 import Node
 
 /// Derives the remedies from the evidence. Members that see the same offer the same codes.
@@ -23,7 +24,9 @@ struct Recovery {
         let hold = evidence.record.hold
         guard hold != nil && hasAskedEnough || evidence.isLeaderless else { return [] }
         if let outdated = evidence.incompatibility { return hold == nil ? [] : [.wait(.upgrade(outdated))] }
-        if let leader = evidence.ledSuccessor ?? chosenRival { return [.follow(evidence.joining(leader))] }
+        let descendants = evidence.rivals.filter { $0.isLed && $0.forkMs(from: cluster) != nil }
+        let hosts = descendants.isEmpty ? chosenRivals : descendants
+        if !hosts.isEmpty { return hosts.byCluster.map { .follow(evidence.joining($0[0])) } }
         if let code = evidence.replacingCode { return [.unset(code)] }
         let attendance = Attendance(evidence)
         let absent = attendance.absent
@@ -41,10 +44,10 @@ struct Recovery {
         return harmless + waysOut + (evidence.ledRival.map { [.follow(evidence.joining($0))] } ?? [])
     }
 
-    /// The serving cluster that a held member should join. An unrelated one takes the operator's code, since this may be the last copy.
-    private var chosenRival: PeerAnswer? {
-        guard evidence.record.hold != nil else { return nil }
-        return evidence.rivals.first { rival in
+    /// The serving clusters that a held member may join. An unrelated one takes the operator's code, since this may be the last copy.
+    private var chosenRivals: [PeerAnswer] {
+        guard evidence.record.hold != nil else { return [] }
+        return evidence.rivals.filter { rival in
             rival.isLed && (evidence.isRelative(rival) || evidence.replacingCode.map { rival.hello.continues($0.cluster) } == true)
         }
     }
@@ -115,23 +118,32 @@ struct Recovery {
         }
     }
 
-    /// Beside a rival that serves too, the operator chooses.
+    /// For the members of each other cluster, and for those without data.
     private var invitations: [Remedy] {
-        let lineage = evidence.record.lineage
         let relatives = evidence.rivals.filter { evidence.isRelative($0) }
         let rivals = relatives.isEmpty ? evidence.rivals.filter { !evidence.isBystander($0) } : relatives
-        guard let rival = rivals.first(where: \.isLed) ?? rivals.first else {
-            guard evidence.awaitsFollowers, let parent = lineage.ancestors.first?.cluster else { return [] }
-            return [.follow(Remedy.Follow(evidence.hello(to: 0), replacing: parent, by: [], settings))]
+        let invitations = rivals.byCluster.flatMap { invitation(to: $0, isRelative: !relatives.isEmpty) }
+        if settings.limits.sabotage == .remedyOmitsEmpty, !invitations.isEmpty { return invitations }
+        let empty = evidence.emptyMembers.map(\.follower)
+        let missing = evidence.missingMembers
+        let isOpen = evidence.awaitsFollowers && rivals.isEmpty
+        guard isOpen || !empty.isEmpty || !missing.isEmpty, let parent = evidence.record.lineage.ancestors.first?.cluster else {
+            return invitations
         }
-        let members = rivals.filter { $0.cluster == rival.cluster }.map(\.hello)
+        return invitations + [.follow(Remedy.Follow(evidence.hello(to: 0), replacing: parent, by: empty, missing: missing, settings))]
+    }
+
+    /// Beside a rival that serves too, the operator chooses.
+    private func invitation(to members: [PeerAnswer], isRelative: Bool) -> [Remedy] {
+        let lineage = evidence.record.lineage
+        let rival = members.first(where: \.isLed) ?? members[0]
         // Its members may have the last copy of their data, and know best what else can be done.
-        guard rival.isLed || !relatives.isEmpty else { return [.wait(.unrelated(rival.cluster, members.map(\.name)))] }
+        guard rival.isLed || isRelative else { return [.wait(.unrelated(rival.cluster, members.map(\.hello.name)))] }
         let isLeftBehind = !rival.isLed && lineage.forkMs(from: rival.cluster).map { $0 > rival.record?.activeMs ?? 0 } == true
         let replaced = isLeftBehind ? lineage.ancestors[0].cluster : rival.cluster
-        var invitation = Remedy.Follow(evidence.hello(to: 0), replacing: replaced, by: members, settings)
-        invitation.losesWrites = !isLeftBehind
-        invitation.isRelative = !relatives.isEmpty
+        var invitation = Remedy.Follow(evidence.hello(to: 0), replacing: replaced, by: members.map(\.hello.follower), settings)
+        invitation.facts.losesWrites = !isLeftBehind
+        invitation.facts.isRelative = isRelative
         return [.follow(invitation)] + (rival.isLed ? [.follow(evidence.joining(rival))] : [])
     }
 
@@ -143,4 +155,9 @@ struct Recovery {
         let lacking = 3 - (members.count - learners.count)
         return lacking > 0 && learners.count >= lacking ? [.promote(Array(learners.prefix(lacking)))] : []
     }
+}
+
+extension [PeerAnswer] {
+    /// One group for each cluster. None is empty.
+    fileprivate var byCluster: [[PeerAnswer]] { map(\.cluster).distinct.map { cluster in filter { $0.cluster == cluster } } }
 }

@@ -1,10 +1,11 @@
 public import Archive
 public import Base
 public import Consensus
+public import Health
 import Node
 
 /// What an operator can do for a member that does not serve. A member offers several in order, the harmless one first. The manual's
-/// steps are their words, and the simulator's operator carries out nothing else.
+/// steps are their words. They travel as `Diagnosis.Step`, from which an observer builds the remedy for all members.
 public enum Remedy: Sendable, Equatable {
     case wait(Pause)
     /// Start these voters with their data. Under `--bootstrap auto`, some may also be missing from the list of members.
@@ -65,16 +66,9 @@ public enum Remedy: Sendable, Equatable {
         public let code: FollowCode
         /// The cluster whose data the code gives up.
         let replaced: ClusterID
-        /// Empty if the offering member does not know which of them still exist.
+        /// Empty if none of them answers.
         public let members: [String]
-        /// The members whose names that cluster has given to other data. An administrator must remove those first.
-        public var namesakes: [String] = []
-        /// The arguments of each `add-server` that an administrator must run afterwards.
-        var admissions: [String] = []
-        /// They have writes that the other cluster lacks.
-        var losesWrites = false
-        /// False if the two clusters have no history in common.
-        public var isRelative = true
+        public internal(set) var facts: Diagnosis.Joining
     }
 }
 
@@ -91,20 +85,34 @@ extension Remedy.Rebuild {
 extension Remedy.Follow {
     /// `host` is a member of the right cluster. Under `--bootstrap auto`, its leader replaces a silent namesake by itself,
     /// and admits the listed members.
-    init(_ host: Hello, replacing replaced: ClusterID, fork: Index? = nil, by followers: [Hello], _ settings: StartSettings) {
+    init(
+        _ host: Hello, replacing replaced: ClusterID, fork: Index? = nil, by followers: [Configuration.Member], missing: [String] = [],
+        _ settings: StartSettings
+    ) {
         let isAutomatic = settings.isAutomatic
-        let sorted = followers.sorted { $0.name < $1.name }
-        let followers = sorted.indices.filter { $0 == 0 || sorted[$0 - 1].name != sorted[$0].name }.map { sorted[$0] }
-        self.init(code: FollowCode(host.cluster, replacing: replaced, fork: fork), replaced: replaced, members: followers.map(\.name))
-        if !isAutomatic { namesakes = members.filter { host.configuration?.configuration[name: $0] != nil } }
+        let code = FollowCode(host.cluster, replacing: replaced, fork: fork)
+        let names = followers.map(\.name).distinct.sorted()
+        self.init(code: code, replaced: replaced, members: names, facts: Diagnosis.Joining(code))
+        facts.missing = missing
+        if !isAutomatic { facts.namesakes = names.filter { host.configuration?.configuration[name: $0] != nil } }
         guard host.features.needsAdministrator else { return }
         let known = host.configuration?.configuration.members.map(\.name) ?? []
         let expected = isAutomatic ? settings.founders.map(\.name) + known : []
-        admissions = followers.filter { !expected.contains($0.name) }.map { follower in
-            let standing = follower.configuration?.configuration[follower.from]?.standing
-            let isLearner = standing.map { $0 == .learner } ?? follower.features.role?.isLearner ?? false
-            return "\(isLearner ? "--learner " : "")\(follower.name) \(follower.address)"
-        }
-        if followers.isEmpty, !isAutomatic { admissions = ["NAME PEER-ADDRESS"] }
+        let unexpected = names.filter { !expected.contains($0) }.compactMap { name in followers.first { $0.name == name } }
+        facts.admissions = unexpected.map { "\($0.standing == .learner ? "--learner " : "")\($0.name) \($0.address)" }
+        if followers.isEmpty, !isAutomatic { facts.admissions = ["NAME PEER-ADDRESS"] }
+    }
+}
+
+extension Diagnosis.Joining {
+    init(_ code: FollowCode) { self.init(cluster: code.cluster, code: "\(code)") }
+}
+
+extension Hello {
+    /// The sender, with the standing that it asks for when it follows another cluster.
+    var follower: Configuration.Member {
+        var member = sender
+        member.standing = configuration?.configuration[from]?.standing ?? (features.role?.isLearner == true ? .learner : .voter)
+        return member
     }
 }

@@ -56,9 +56,10 @@ extension Start {
         let dataMs = old.latestDataMs + (now - old.outset.at).milliseconds
         var record = successor(of: old.record, after: base, dataMs: dataMs, as: cluster)
         record.lineage.replace(offer.givenUp)
+        record.leave(old.own.recorded, as: old.own.id)
         // The operator has chosen this cluster, so it holds the old members from the start, and not only after a client's write.
         record.lineage.note(writeAt: base.next)
-        let step = settings.choice.step(setting: "\(FollowCode(cluster, replacing: old.cluster))")
+        let step = settings.choice.deployment.step(setting: "\(FollowCode(cluster, replacing: old.cluster))")
         report(.warning("the rebuilt cluster is \(cluster). Once it serves, \(step)"))
         return record
     }

@@ -1,6 +1,7 @@
 import Archive
 import Base
 import Consensus
+import Health
 import Node
 
 /// A cluster of the same owner that descends from this one, is at the address of one of its voters, or has resumed after it.
@@ -98,6 +99,25 @@ extension Evidence {
         return !isCopy && own.configuration[own.id] != nil && own.configuration.members.count <= settings.peers(of: own.name).count
     }
 
+    /// The empty members at listed or former addresses for which the cluster has no place. One that has just answered counts, because
+    /// it may exit and be restarted again and again.
+    var emptyMembers: [Hello] {
+        guard !settings.isAutomatic, !record.lineage.ancestors.isEmpty else { return [] }
+        return (roster.contacts + formerRoster.contacts).compactMap { contact in
+            guard let hello = contact.lastHello, hello.name == contact.name, now < contact.answeredAt + Self.callersKept else { return nil }
+            let hasPlace = own.configuration[name: hello.name] != nil || !own.configuration.reservations(for: hello).isEmpty
+            return hello.cluster == 0 && hello.features.conversion == nil && !hasPlace ? hello : nil
+        }
+    }
+
+    /// The listed or former members that have not followed, and do not answer. An empty one may have exited for want of a place.
+    var missingMembers: [String] {
+        guard awaitsFollowers else { return [] }
+        let heard = (roster.answers + roster.busyAnswers).filter { $0.cluster == cluster || isRelative($0) }.map(\.hello.name)
+        let known = heard + emptyMembers.map(\.name) + own.configuration.members.map(\.name)
+        return (settings.founders.map(\.name) + formerNames).distinct.filter { !known.contains($0) }.sorted()
+    }
+
     // MARK: The follow code in the settings
 
     /// The follow code, if it gives up this member's cluster. The member must then not vote.
@@ -119,7 +139,7 @@ extension Evidence {
             } else {
                 rivals.first { $0.isLed && $0.hello.continues(code.cluster) && (code.replaces(cluster) || isLeftBehind(by: $0)) }
             }
-        guard let witness, !joining(witness).namesakes.contains(own.name) else { return nil }
+        guard let witness, !joining(witness).facts.namesakes.contains(own.name) else { return nil }
         let role = own.configuration[own.id].map { HelloFeatures.Role(isLearner: $0.standing == .learner, priority: $0.priority) }
         return Destination(cluster: witness.cluster, endpoint: witness.endpoint, role: role)
     }
@@ -133,13 +153,15 @@ extension Evidence {
     /// How this member, and those with the same data, join the witness's cluster.
     func joining(_ witness: PeerAnswer) -> Remedy.Follow {
         let fork = witness.cluster == cluster ? dispute(with: witness)?.lowerBound ?? own.copy.end.index : nil
-        let others = fork == nil ? (fellows + roster.busyAnswers.filter { $0.cluster == cluster }).map(\.hello) : []
+        let answering = (fellows + roster.busyAnswers.filter { $0.cluster == cluster }).map(\.hello.follower)
+        // A member with a leader does not ask those that its node is connected to.
+        let others = fork == nil ? answering + own.configuration.members.filter { own.node.reached.contains($0.name) } : []
         let losesWrites = witness.forkMs(from: cluster).map(hasOutlived) ?? true
         // The code for the parent serves all ancestors: see `isLeftBehind`.
         let replaced = losesWrites || own.isLed ? cluster : witness.record?.lineage.ancestors.first?.cluster ?? cluster
-        var follow = Remedy.Follow(witness.hello, replacing: replaced, fork: fork, by: [own.hello] + others, settings)
-        follow.losesWrites = losesWrites
-        follow.isRelative = witness.cluster == cluster || isRelative(witness)
+        var follow = Remedy.Follow(witness.hello, replacing: replaced, fork: fork, by: [own.hello.follower] + others, settings)
+        follow.facts.losesWrites = losesWrites
+        follow.facts.isRelative = witness.cluster == cluster || isRelative(witness)
         return follow
     }
 }

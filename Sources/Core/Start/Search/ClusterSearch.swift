@@ -82,7 +82,7 @@ struct ClusterSearch: Sendable {
     }
 
     mutating func heard(_ outcome: Result<Hello, CallFailure>, to call: StartCall) {
-        if call.isForGroup {
+        if call.purpose == .group {
             group.heard(outcome, to: call, now: now, pause: Roster.pause)
         } else {
             roster.heard(outcome, to: call, now: now)

@@ -41,6 +41,9 @@ public final class Channel: @unchecked Sendable {
     public var lastFailure: String { unavailable.message }
     /// TLS has ended the last attempt to connect, so the server is running.
     public private(set) var hasFailedInTLS = false
+    /// The same, or the server has hung up after its part of the handshake. A member refuses a revoked certificate like that, because
+    /// OpenSSL cannot send an alert by then. It may also be overloaded, so a client keeps trying.
+    public private(set) var wasRefusedInTLS = false
     private var unavailable = Status(.unavailable)
 
     let core: ClientCore
@@ -258,6 +261,7 @@ extension Channel {
         readyAt = loop.now
         silentAddress = nil
         hasFailedInTLS = false
+        wasRefusedInTLS = false
         state = .ready
         report(.opened)
         while state == .ready, let call = queue.popFirst() {
@@ -288,15 +292,15 @@ extension Channel {
         (link.session as? ClientSession)?.channel = nil
         if wasCurrent {
             current = nil
-            lost(Self.reason(kind) + likelyCause(of: kind), inTLS: !speaksPlain && lastFilter?.hasComplained == true)
+            lost(Self.reason(kind) + likelyCause(of: kind), over: speaksPlain ? nil : lastFilter)
         }
         leaveIfDone()
     }
 
     /// There is no connection for new calls any more.
-    private func lost(_ reason: String, inTLS: Bool = false) {
+    private func lost(_ reason: String, over filter: TLSFilter? = nil) {
         switch state {
-        case .connecting: attemptFailed(reason, inTLS: inTLS)
+        case .connecting: attemptFailed(reason, over: filter)
         case .ready:
             unavailable = Status(.unavailable, reason)
             let wasShort = loop.now - readyAt < Self.shortLife
@@ -327,9 +331,10 @@ extension Channel {
         if state == .idle, options.staysConnected || queuedCalls > 0 { connect() }
     }
 
-    private func attemptFailed(_ reason: String, isRefused: Bool = false, inTLS: Bool = false) {
+    private func attemptFailed(_ reason: String, isRefused: Bool = false, over filter: TLSFilter? = nil) {
         guard state == .connecting else { return }
-        hasFailedInTLS = inTLS
+        hasFailedInTLS = filter?.hasComplained == true
+        wasRefusedInTLS = hasFailedInTLS || filter?.hasHeardHandshake == true
         unavailable = Status(.unavailable, reason, reason: isRefused ? .connectionRefused : .other)
         if options.allowsPlain { speaksPlain.toggle() }
         report(.connectFailed(reason))

@@ -71,6 +71,6 @@ extension Status {
             : Status(
                 .permissionDenied,
                 "only members of the cluster may call this method: the certificate needs serverAuth, and must name this "
-                    + "cluster if this member's certificate does")
+                    + "cluster if this member's certificate does", reason: .denied)
     }
 }

@@ -1,6 +1,7 @@
 import Base
 import CProto
 import CProtobufC
+import Consensus
 import Health
 
 extension Wire {
@@ -25,6 +26,9 @@ extension Wire.Codec {
         (message.pointee.n_steps, message.pointee.steps) = build(diagnosis.steps.map(build(step:)))
         (message.pointee.n_rivals, message.pointee.rivals) = build(diagnosis.rivals.map(build(rival:)))
         message.pointee.archive_problem = arena.copy(diagnosis.archiveProblem)
+        message.pointee.member = arena.copy(diagnosis.member)
+        message.pointee.deployment = arena.copy(diagnosis.deployment.rawValue)
+        (message.pointee.n_copies, message.pointee.copies) = build(diagnosis.copies.map(build(served:)))
         return message
     }
 
@@ -35,6 +39,28 @@ extension Wire.Codec {
         (message.pointee.n_codes, message.pointee.codes) = build(step.codes.map { arena.copy($0) })
         message.pointee.replaced_cluster_id = step.replaced.rawValue
         message.pointee.text = arena.copy(step.text)
+        message.pointee.joining = step.joining.map(build(joining:))
+        return message
+    }
+
+    private func build(joining: Diagnosis.Joining) -> UnsafeMutablePointer<Swiftwater__V1__Joining> {
+        let message = arena.make(swiftwater__v1__joining__init)
+        message.pointee.cluster_id = joining.cluster.rawValue
+        message.pointee.code = arena.copy(joining.code)
+        (message.pointee.n_missing, message.pointee.missing) = build(joining.missing.map { arena.copy($0) })
+        (message.pointee.n_namesakes, message.pointee.namesakes) = build(joining.namesakes.map { arena.copy($0) })
+        (message.pointee.n_admissions, message.pointee.admissions) = build(joining.admissions.map { arena.copy($0) })
+        message.pointee.loses_writes = joining.losesWrites ? 1 : 0
+        message.pointee.unrelated = joining.isRelative ? 0 : 1
+        return message
+    }
+
+    private func build(served: Diagnosis.Copy) -> UnsafeMutablePointer<Swiftwater__V1__ServedCopy>? {
+        let message = arena.make(swiftwater__v1__served_copy__init)
+        message.pointee.member = arena.copy(served.member)
+        message.pointee.cluster_id = served.cluster.rawValue
+        message.pointee.revision = served.revision
+        message.pointee.written_ms = served.writtenMs
         return message
     }
 
@@ -62,6 +88,15 @@ extension Swiftwater__V1__Diagnosis {
                 diagnosis.rivals.append(Diagnosis.Rival(name: name, cluster: ClusterID(rival.cluster_id), isHeld: rival.held != 0))
             }
             diagnosis.archiveProblem = try archive_problem.text("diagnosis.archive_problem", most: .max)
+            diagnosis.member = try member.text("diagnosis.member")
+            diagnosis.deployment = Deployment(rawValue: try deployment.text("diagnosis.deployment")) ?? .flags
+            for number in 0..<n_copies {
+                let served = copies[number]!.pointee
+                let name = try served.member.text("diagnosis.copies.member")
+                let cluster = ClusterID(served.cluster_id)
+                diagnosis.copies.append(
+                    Diagnosis.Copy(member: name, cluster: cluster, revision: served.revision, writtenMs: served.written_ms))
+            }
             return diagnosis
         }
     }
@@ -74,7 +109,22 @@ extension Swiftwater__V1__Step {
             for number in 0..<n_members { step.members.append(try members[number].text("steps.members")) }
             for number in 0..<n_codes { step.codes.append(try codes[number].text("steps.codes")) }
             step.replaced = ClusterID(replaced_cluster_id)
+            step.joining = try joining?.pointee.decoded
             return step
+        }
+    }
+}
+
+extension Swiftwater__V1__Joining {
+    fileprivate var decoded: Diagnosis.Joining {
+        get throws(Wire.DecodeFailure) {
+            var joining = Diagnosis.Joining(cluster: ClusterID(cluster_id), code: try code.text("joining.code"))
+            for number in 0..<n_missing { joining.missing.append(try missing[number].text("joining.missing")) }
+            for number in 0..<n_namesakes { joining.namesakes.append(try namesakes[number].text("joining.namesakes")) }
+            for number in 0..<n_admissions { joining.admissions.append(try admissions[number].text("joining.admissions", most: .max)) }
+            joining.losesWrites = loses_writes != 0
+            joining.isRelative = unrelated == 0
+            return joining
         }
     }
 }

@@ -7,6 +7,7 @@ extension HealthCheck {
         rivals = status.rivals.isEmpty ? nil : status.rivals
         heldMembers = status.diagnosis?.rivals.filter(\.isHeld).map(\.name) ?? []
         archive = status.archive.map { ($0.problem, $0.lagMs, $0.intervalMs) }
+        isCertificateExpiring = status.isCertificateExpiring
         warnings = status.warnings
     }
 }

@@ -1,3 +1,5 @@
+import Health
+
 extension Wire {
     /// The change that SetMember makes.
     public enum MemberSetting: Equatable, Sendable {
@@ -52,5 +54,12 @@ extension Wire {
 
 extension Wire.Status {
     /// Findings that belong in the reason of any verdict, whichever member gives it.
-    package var warnings: [String] { lossyLinks.map(\.warning) + wrongClocks.map(\.warning) }
+    package var warnings: [String] { lossyLinks.map(\.warning) + wrongClocks.map(\.warning) + certificateWarnings }
+
+    var isCertificateExpiring: Bool { certificateSecondsLeft.map { $0 < HealthCheck.expirySeconds } ?? false }
+
+    private var certificateWarnings: [String] {
+        guard let left = certificateSecondsLeft, isCertificateExpiring else { return [] }
+        return ["the certificate of \(name) \(left < 0 ? "has expired" : "expires within a day")"]
+    }
 }

@@ -84,7 +84,10 @@ struct HealthReport {
             ("rival", hasRival), ("condition", verdict.condition.rawValue),
         ]
         if !causes.isEmpty { fields.append(("causes", causes.map { JSONText.of([("members", $0.members), ("text", $0.text)]) })) }
-        let remedies = remedies.map { JSONText.of([("cluster_id", "\($0.cluster)"), ("text", $0.text), ("codes", $0.codes)]) }
+        let remedies = remedies.map { remedy in
+            let steps = remedy.steps.map { JSONText.of([("kind", $0.kind.name), ("members", $0.members), ("codes", $0.codes)]) }
+            return JSONText.of([("cluster_id", "\(remedy.cluster)"), ("text", remedy.text), ("codes", remedy.codes), ("steps", steps)])
+        }
         if !remedies.isEmpty { fields.append(("remedies", remedies)) }
         return .of(fields)
     }

@@ -14,7 +14,8 @@ struct ArchiveArguments: ParsableCommand {
               swiftwater archive verify URL     also read and check every object
 
             URL is file:///directory or s3://bucket/prefix. S3 takes the usual AWS_ variables and credentials file, or the \
-            role of an EC2 instance with ?credentials=instance. Neither command needs a running cluster, and status needs no key. \
+            role of an EC2 instance with ?credentials=instance. Neither command needs a running cluster, and status needs the key \
+            only to show each timeline's members. \
             Both exit with 65 if they find an object missing or damaged. A gap, \
             which an outage of the archive can leave, is shown but is no error. verify exits with 2 if the newest timeline is \
             under another key.
@@ -32,6 +33,7 @@ extension ArchiveArguments: Tool {
 
     private struct Finding {
         let catalog: Catalog
+        let members: [String]
         var problems: [ArchiveError]
         var undated: [ClosedRange<UInt64>] = []
         var jumps: [(from: ArchivePoint, to: ArchivePoint)] = []
@@ -80,14 +82,16 @@ extension ArchiveArguments: Tool {
         defer { bar.clear() }
         return try archive.timelines(named: access.timeline).map { timeline throws(ArchiveError) in
             let catalog = try archive.catalog(of: timeline)
-            guard readable.contains(timeline) else { return Finding(catalog: catalog, problems: catalog.problems) }
+            let members = archive.members(of: timeline)
+            guard readable.contains(timeline) else { return Finding(catalog: catalog, members: members, problems: catalog.problems) }
             let total = catalog.bytes
             var done = 0
             let found = try archive.verify(catalog) { bytes in
                 done += bytes
                 bar.show(UInt64(done), of: UInt64(total), "verified \(ProgressBar.size(UInt64(done))) of \(timeline)")
             }
-            return Finding(catalog: catalog, problems: found.problems, undated: found.undated, jumps: found.jumps, isVerified: true)
+            return Finding(
+                catalog: catalog, members: members, problems: found.problems, undated: found.undated, jumps: found.jumps, isVerified: true)
         }
     }
 
@@ -98,6 +102,7 @@ extension ArchiveArguments: Tool {
             "timeline \(catalog.timeline): \(counted(catalog.bases.count, "base")), \(counted(catalog.segments.count, "log object")), "
                 + "\(ProgressBar.size(UInt64(catalog.bytes))), \(catalog.timeline.keyID == nil ? "not encrypted" : "encrypted")"
         ]
+        if !finding.members.isEmpty { lines.append("  members: " + Quoting.oneLine(Bytes(utf8: finding.members.joined(separator: ", ")))) }
         for span in catalog.spans {
             lines.append("  restorable from \(span.first) to \(span.last)")
             if span.hole == .gap { lines.append("  gap: the cluster discarded the next entries before it could archive them") }
@@ -122,7 +127,7 @@ extension ArchiveArguments: Tool {
         let undated = finding.undated.map { JSONText.of([("from", WallTime.text($0.lowerBound)), ("to", WallTime.text($0.upperBound))]) }
         return .of([
             ("timeline", "\(catalog.timeline)"), ("cluster_id", "\(catalog.timeline.cluster)"),
-            ("encrypted", catalog.timeline.keyID != nil),
+            ("encrypted", catalog.timeline.keyID != nil), ("members", finding.members),
             ("bases", catalog.bases.count), ("log_objects", catalog.segments.count), ("bytes", catalog.bytes), ("spans", spans),
             ("verified", finding.isVerified && finding.problems.isEmpty), ("problems", finding.problems.map(\.description)),
             ("undated", finding.isVerified ? undated : nil),

@@ -26,7 +26,7 @@ extension Fleet {
             member.volume.hasSpentForce = isSpent
             return reply(())
         case .save(let record, let reply):
-            member.volume.record = record.line
+            member.volume.record = record.lines
             return reply(())
         case .mark(let destination, let reply):
             member.volume.destination = destination?.line
@@ -58,12 +58,7 @@ extension Fleet {
             }
             return reply(member.keep(rewritten))
         case .restore(let identity, let request, let reply): return reply(try restore(as: identity, for: request, on: member))
-        case .force(let record, let reply):
-            let forced = try member.recovered.map { disk in
-                try ForcedCluster.force(disk, in: member.disk, as: record.cluster, limits: limits) { member.volume.record = record.line }
-                    ?? disk
-            }
-            return reply(member.keep(forced))
+        case .force(let record, let reply): return reply(try force(record, on: member))
         case .readEtcd(let reply):
             guard let etcd = member.volume.etcd else { preconditionFailure("the volume has no files of etcd's") }
             return reply(etcd)
@@ -108,6 +103,16 @@ extension Fleet {
         return DataSummary(process.node)
     }
 
+    private func force(_ record: StartRecord, on member: Machine) throws -> (LogSummary?, StartRecord) {
+        guard let disk = member.recovered else { return (nil, record) }
+        var saved = record
+        let forced = try ForcedCluster.force(disk, in: member.disk, as: record.cluster, limits: plan.storageLimits) { left in
+            saved.leave(left.members, as: disk.identity.member)
+            member.volume.record = saved.lines
+        }
+        return (member.keep(forced ?? disk), saved)
+    }
+
     private func restore(as founder: Identity, for request: RestoreRequest, on member: Machine) throws -> (LogSummary?, StartRecord) {
         guard let sharedArchive else { preconditionFailure("a restore was ordered without an archive") }
         var keyspace = Keyspace()
@@ -119,7 +124,7 @@ extension Fleet {
         identity.cluster = record.cluster
         try member.volume.beginDraft()
         try RestoredCluster.fill(member.disk, as: identity, with: keyspace, limits: plan.storageLimits)
-        member.volume.record = record.line
+        member.volume.record = record.lines
         member.volume.isDraft = false
         return (member.keep(try recover(member)), record)
     }

@@ -39,12 +39,12 @@ extension Installation {
         case .emptyLog where pedigree[machine]?.firstWrite != nil: report("keeps-data", machine, "erases acknowledged writes")
         case .markForce(isSpent: false, _): machine.volume.forcedInto = nil
         case .force(let record, _):
-            guard let before, machine.volume.record == record.line else { return }
-            if kind == .mishandled { return checkForce(of: before, record, on: machine) }
+            guard let before, machine.volume.record?.first == record.line else { return }
+            if hasRelease { return checkForce(of: before, record, on: machine) }
             if isFinished { register.fork(to: record.cluster, through: min(machine.last.appliedIndex, before.lastIndex)) }
         case .restore(_, let request, _) where isFinished:
             guard let chosen = try? release.archive.automaticRestore(for: request),
-                let record = machine.volume.record.flatMap(StartRecord.init(line:))
+                let record = machine.volume.record.flatMap(StartRecord.init(lines:))
             else { return }
             checkRestore(of: chosen.plan.base.timeline, as: record.cluster, on: machine)
         case .load:
@@ -64,7 +64,7 @@ extension Installation {
             report("strangers", machine, "of an unrelated cluster cannot start")
         case .wait, .hold: break
         case .run:
-            installer.lastRemedies[machine.number] = nil
+            installer.exited[machine.number] = nil
             guard let process = machine.loaded, archives(machine) else { return }
             beginArchiving(on: machine, for: process.node.identity.cluster)
         case .refuse(let refusal):
@@ -75,12 +75,12 @@ extension Installation {
                 report("membership", machine, "exits with a removed member's data, where it should join again")
             }
             installer.refused[machine.number] = "\(refusal.text)"
-            if let remedies = machine.start?.remedies, !remedies.isEmpty { installer.lastRemedies[machine.number] = remedies }
+            if let start = machine.start, !start.remedies.isEmpty { installer.exited[machine.number] = start }
             end(machine, resets: true)
             restart(machine, after: .milliseconds(500))
         case .fail(.lost) where hasRelease && machine.volume.wasDamaged:
             note(machine, "exits, as nobody can repair it")
-            installer.lastRemedies[machine.number] = machine.start?.remedies
+            installer.exited[machine.number] = machine.start
             disable(machine)
             // Kubernetes starts it again, and systemd does not.
             if isAutomatic { later(.seconds(1)) { self.enable(machine) } }

@@ -35,6 +35,7 @@ final class Installation: Fleet {
     var pedigree = Pedigree()
     var disasters = Disasters()
     var complications = Complications()
+    var rivalries = Rivalries()
     var group = HostGroup()
     var editor: Editor?
     private var healsAt = Instant.never

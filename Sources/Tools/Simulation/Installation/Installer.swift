@@ -28,8 +28,8 @@ struct Installer {
     var deadline = Instant.zero + .seconds(30)
     /// By machine: why its last start was refused, when its node was built, and a volume that failed to mount and may return.
     var refused: [Int: String] = [:]
-    /// By machine: the remedies in the log of a process that has exited.
-    var lastRemedies: [Int: [Remedy]] = [:]
+    /// By machine: the start of a process that has exited, whose log has its remedies.
+    var exited: [Int: Start] = [:]
     var loadedAt: [Int: Instant] = [:]
     var lostVolumes: [Int: Volume] = [:]
     /// It is stopped just after it has answered a leader that is about to admit it.

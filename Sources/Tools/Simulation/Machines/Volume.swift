@@ -9,8 +9,8 @@ struct Volume {
     var disk = SimulatedDisk()
     /// When its log was last written to.
     var modifiedMs: UInt64 = 0
-    /// The line of the `StartRecord`.
-    var record: String?
+    /// The lines of the `StartRecord`.
+    var record: [String]?
     /// The line of the `Destination`.
     var destination: String?
     /// The files of a rebuilt cluster, until they replace these.
@@ -41,12 +41,12 @@ struct Volume {
 
     mutating func leave(_ parting: Parting) {
         switch parting {
-        case .hold(let held): record = held.line
+        case .hold(let held): record = held.lines
         case .setAside(_, _, let next): self = Volume(destination: next?.line, hasDataSetAside: true)
         case .follow(_, let next): self = Volume(destination: next.line, hasDataSetAside: true)
         case .rebuild(_, let new, let spendsForce):
             guard let rebuilt else { preconditionFailure("a rebuild was committed without a draft") }
-            self = Volume(disk: rebuilt, record: new.line, hasSpentForce: spendsForce, hasDataSetAside: true, cluster: new.cluster)
+            self = Volume(disk: rebuilt, record: new.lines, hasSpentForce: spendsForce, hasDataSetAside: true, cluster: new.cluster)
         }
     }
 
@@ -60,7 +60,7 @@ struct Volume {
         facts.destination = destination.flatMap(Destination.init(line:))
         facts.identity = try Storage.identity(in: disk)
         facts.needsConversion = etcd != nil
-        facts.record = record.flatMap(StartRecord.init(line:))
+        facts.record = record.flatMap(StartRecord.init(lines:))
         facts.hasSpentForce = hasSpentForce
         facts.segmentTimes = disk.segments.map { ($0, modifiedMs) }
         return facts

@@ -206,7 +206,7 @@ extension Sabotage {
     fileprivate var isOfRecovery: Bool {
         switch self {
         case .betterCopyIgnored, .archivedCopyIgnored, .missingArchiveTrusted, .strangerFollowed, .forkDatedByClock, .promotionsUnsaid,
-            .damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds:
+            .damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds, .remedyOmitsEmpty, .formerMembersUnasked:
             true
         default: false
         }

@@ -50,13 +50,17 @@ STANDING_JOINING: Standing
 STANDING_LEARNER: Standing
 STANDING_UNSPECIFIED: Standing
 STANDING_VOTER: Standing
+STEP_KIND_BACK_UP: StepKind
 STEP_KIND_CHOOSE_TIMELINE: StepKind
 STEP_KIND_CLEAR_EARLIER_DATA: StepKind
+STEP_KIND_CORRECT_CERTIFICATES: StepKind
+STEP_KIND_CORRECT_CLOCK: StepKind
 STEP_KIND_FOLLOW: StepKind
 STEP_KIND_OTHER: StepKind
 STEP_KIND_PROMOTE: StepKind
 STEP_KIND_READ: StepKind
 STEP_KIND_REBUILD: StepKind
+STEP_KIND_REPLACE: StepKind
 STEP_KIND_RESTORE: StepKind
 STEP_KIND_START: StepKind
 STEP_KIND_UNSET: StepKind
@@ -143,20 +147,26 @@ class Configuration(_message.Message):
     def __init__(self, members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., index: _Optional[int] = ..., reservations: _Optional[_Iterable[_Union[Reservation, _Mapping]]] = ...) -> None: ...
 
 class Diagnosis(_message.Message):
-    __slots__ = ["archive_problem", "cause", "cluster_id", "explanation", "rivals", "steps"]
+    __slots__ = ["archive_problem", "cause", "cluster_id", "copies", "deployment", "explanation", "member", "rivals", "steps"]
     ARCHIVE_PROBLEM_FIELD_NUMBER: _ClassVar[int]
     CAUSE_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    COPIES_FIELD_NUMBER: _ClassVar[int]
+    DEPLOYMENT_FIELD_NUMBER: _ClassVar[int]
     EXPLANATION_FIELD_NUMBER: _ClassVar[int]
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
     RIVALS_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
     archive_problem: str
     cause: Cause
     cluster_id: int
+    copies: _containers.RepeatedCompositeFieldContainer[ServedCopy]
+    deployment: str
     explanation: str
+    member: str
     rivals: _containers.RepeatedCompositeFieldContainer[Rival]
     steps: _containers.RepeatedCompositeFieldContainer[Step]
-    def __init__(self, cluster_id: _Optional[int] = ..., cause: _Optional[_Union[Cause, str]] = ..., explanation: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[Step, _Mapping]]] = ..., rivals: _Optional[_Iterable[_Union[Rival, _Mapping]]] = ..., archive_problem: _Optional[str] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[int] = ..., cause: _Optional[_Union[Cause, str]] = ..., explanation: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[Step, _Mapping]]] = ..., rivals: _Optional[_Iterable[_Union[Rival, _Mapping]]] = ..., archive_problem: _Optional[str] = ..., member: _Optional[str] = ..., deployment: _Optional[str] = ..., copies: _Optional[_Iterable[_Union[ServedCopy, _Mapping]]] = ...) -> None: ...
 
 class EventsRequest(_message.Message):
     __slots__ = []
@@ -215,6 +225,24 @@ class History(_message.Message):
     bytes: int
     bytes_in_use: int
     def __init__(self, age_ms: _Optional[int] = ..., bytes: _Optional[int] = ..., bytes_in_use: _Optional[int] = ...) -> None: ...
+
+class Joining(_message.Message):
+    __slots__ = ["admissions", "cluster_id", "code", "loses_writes", "missing", "namesakes", "unrelated"]
+    ADMISSIONS_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    LOSES_WRITES_FIELD_NUMBER: _ClassVar[int]
+    MISSING_FIELD_NUMBER: _ClassVar[int]
+    NAMESAKES_FIELD_NUMBER: _ClassVar[int]
+    UNRELATED_FIELD_NUMBER: _ClassVar[int]
+    admissions: _containers.RepeatedScalarFieldContainer[str]
+    cluster_id: int
+    code: str
+    loses_writes: bool
+    missing: _containers.RepeatedScalarFieldContainer[str]
+    namesakes: _containers.RepeatedScalarFieldContainer[str]
+    unrelated: bool
+    def __init__(self, cluster_id: _Optional[int] = ..., code: _Optional[str] = ..., missing: _Optional[_Iterable[str]] = ..., namesakes: _Optional[_Iterable[str]] = ..., admissions: _Optional[_Iterable[str]] = ..., loses_writes: bool = ..., unrelated: bool = ...) -> None: ...
 
 class LearnerLag(_message.Message):
     __slots__ = ["lag_ms", "name"]
@@ -483,6 +511,18 @@ class Rival(_message.Message):
     name: str
     def __init__(self, name: _Optional[str] = ..., cluster_id: _Optional[int] = ..., held: bool = ...) -> None: ...
 
+class ServedCopy(_message.Message):
+    __slots__ = ["cluster_id", "member", "revision", "written_ms"]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    WRITTEN_MS_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: int
+    member: str
+    revision: int
+    written_ms: int
+    def __init__(self, member: _Optional[str] = ..., cluster_id: _Optional[int] = ..., revision: _Optional[int] = ..., written_ms: _Optional[int] = ...) -> None: ...
+
 class SetHistoryRequest(_message.Message):
     __slots__ = ["age_ms", "bytes"]
     AGE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -624,18 +664,20 @@ class StatusResponse(_message.Message):
     def __init__(self, role: _Optional[_Union[Role, str]] = ..., term: _Optional[int] = ..., leader: _Optional[str] = ..., last_log_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., uptime_ms: _Optional[int] = ..., name: _Optional[str] = ..., member_id: _Optional[int] = ..., cluster_id: _Optional[int] = ..., address: _Optional[str] = ..., first_log_index: _Optional[int] = ..., revision: _Optional[int] = ..., leader_address: _Optional[str] = ..., removed: bool = ..., lost_entries: _Optional[_Iterable[_Union[LostEntries, _Mapping]]] = ..., compacted_revision: _Optional[int] = ..., history: _Optional[_Union[History, _Mapping]] = ..., certificate_seconds_left: _Optional[int] = ..., objections: _Optional[_Iterable[_Union[Objection, _Mapping]]] = ..., feature_level: _Optional[int] = ..., supported_feature_level: _Optional[int] = ..., store_bytes: _Optional[int] = ..., quota_bytes: _Optional[int] = ..., reservations: _Optional[_Iterable[_Union[Reservation, _Mapping]]] = ..., peer_address: _Optional[str] = ..., archive: _Optional[_Union[ArchiveStatus, _Mapping]] = ..., obstacle: _Optional[str] = ..., rivals: _Optional[str] = ..., slow_members: _Optional[_Iterable[_Union[SlowMember, _Mapping]]] = ..., health: _Optional[_Union[Health, _Mapping]] = ..., wrong_clocks: _Optional[_Iterable[_Union[ClockOffset, _Mapping]]] = ..., lossy_links: _Optional[_Iterable[_Union[LossyLink, _Mapping]]] = ..., learner_lags: _Optional[_Iterable[_Union[LearnerLag, _Mapping]]] = ..., diagnosis: _Optional[_Union[Diagnosis, _Mapping]] = ...) -> None: ...
 
 class Step(_message.Message):
-    __slots__ = ["codes", "kind", "members", "replaced_cluster_id", "text"]
+    __slots__ = ["codes", "joining", "kind", "members", "replaced_cluster_id", "text"]
     CODES_FIELD_NUMBER: _ClassVar[int]
+    JOINING_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     MEMBERS_FIELD_NUMBER: _ClassVar[int]
     REPLACED_CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     codes: _containers.RepeatedScalarFieldContainer[str]
+    joining: Joining
     kind: StepKind
     members: _containers.RepeatedScalarFieldContainer[str]
     replaced_cluster_id: int
     text: str
-    def __init__(self, kind: _Optional[_Union[StepKind, str]] = ..., members: _Optional[_Iterable[str]] = ..., codes: _Optional[_Iterable[str]] = ..., replaced_cluster_id: _Optional[int] = ..., text: _Optional[str] = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[StepKind, str]] = ..., members: _Optional[_Iterable[str]] = ..., codes: _Optional[_Iterable[str]] = ..., replaced_cluster_id: _Optional[int] = ..., text: _Optional[str] = ..., joining: _Optional[_Union[Joining, _Mapping]] = ...) -> None: ...
 
 class TopRequest(_message.Message):
     __slots__ = ["seconds"]

@@ -277,6 +277,51 @@ void   swiftwater__v1__diagnosis__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__diagnosis__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__served_copy__init
+                     (Swiftwater__V1__ServedCopy         *message)
+{
+  static const Swiftwater__V1__ServedCopy init_value = SWIFTWATER__V1__SERVED_COPY__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__served_copy__get_packed_size
+                     (const Swiftwater__V1__ServedCopy *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__served_copy__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__served_copy__pack
+                     (const Swiftwater__V1__ServedCopy *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__served_copy__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__served_copy__pack_to_buffer
+                     (const Swiftwater__V1__ServedCopy *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__served_copy__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ServedCopy *
+       swiftwater__v1__served_copy__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ServedCopy *)
+     protobuf_c_message_unpack (&swiftwater__v1__served_copy__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__served_copy__free_unpacked
+                     (Swiftwater__V1__ServedCopy *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__served_copy__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__step__init
                      (Swiftwater__V1__Step         *message)
 {
@@ -320,6 +365,51 @@ void   swiftwater__v1__step__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &swiftwater__v1__step__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__joining__init
+                     (Swiftwater__V1__Joining         *message)
+{
+  static const Swiftwater__V1__Joining init_value = SWIFTWATER__V1__JOINING__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__joining__get_packed_size
+                     (const Swiftwater__V1__Joining *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__joining__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__joining__pack
+                     (const Swiftwater__V1__Joining *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__joining__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__joining__pack_to_buffer
+                     (const Swiftwater__V1__Joining *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__joining__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__Joining *
+       swiftwater__v1__joining__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__Joining *)
+     protobuf_c_message_unpack (&swiftwater__v1__joining__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__joining__free_unpacked
+                     (Swiftwater__V1__Joining *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__joining__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   swiftwater__v1__rival__init
@@ -3259,7 +3349,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__diagnosis__field_descriptors[6] =
+static const ProtobufCFieldDescriptor swiftwater__v1__diagnosis__field_descriptors[9] =
 {
   {
     "cluster_id",
@@ -3333,19 +3423,58 @@ static const ProtobufCFieldDescriptor swiftwater__v1__diagnosis__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "member",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Diagnosis, member),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deployment",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Diagnosis, deployment),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "copies",
+    9,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Diagnosis, n_copies),
+    offsetof(Swiftwater__V1__Diagnosis, copies),
+    &swiftwater__v1__served_copy__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__diagnosis__field_indices_by_name[] = {
   5,   /* field[5] = archive_problem */
   1,   /* field[1] = cause */
   0,   /* field[0] = cluster_id */
+  8,   /* field[8] = copies */
+  7,   /* field[7] = deployment */
   2,   /* field[2] = explanation */
+  6,   /* field[6] = member */
   4,   /* field[4] = rivals */
   3,   /* field[3] = steps */
 };
 static const ProtobufCIntRange swiftwater__v1__diagnosis__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__diagnosis__descriptor =
 {
@@ -3355,14 +3484,91 @@ const ProtobufCMessageDescriptor swiftwater__v1__diagnosis__descriptor =
   "Swiftwater__V1__Diagnosis",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__Diagnosis),
-  6,
+  9,
   swiftwater__v1__diagnosis__field_descriptors,
   swiftwater__v1__diagnosis__field_indices_by_name,
   1,  swiftwater__v1__diagnosis__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__diagnosis__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__step__field_descriptors[5] =
+static const ProtobufCFieldDescriptor swiftwater__v1__served_copy__field_descriptors[4] =
+{
+  {
+    "member",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ServedCopy, member),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cluster_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ServedCopy, cluster_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ServedCopy, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "written_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ServedCopy, written_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__served_copy__field_indices_by_name[] = {
+  1,   /* field[1] = cluster_id */
+  0,   /* field[0] = member */
+  2,   /* field[2] = revision */
+  3,   /* field[3] = written_ms */
+};
+static const ProtobufCIntRange swiftwater__v1__served_copy__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__served_copy__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ServedCopy",
+  "ServedCopy",
+  "Swiftwater__V1__ServedCopy",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ServedCopy),
+  4,
+  swiftwater__v1__served_copy__field_descriptors,
+  swiftwater__v1__served_copy__field_indices_by_name,
+  1,  swiftwater__v1__served_copy__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__served_copy__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__step__field_descriptors[6] =
 {
   {
     "kind",
@@ -3424,9 +3630,22 @@ static const ProtobufCFieldDescriptor swiftwater__v1__step__field_descriptors[5]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "joining",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Step, joining),
+    &swiftwater__v1__joining__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__step__field_indices_by_name[] = {
   2,   /* field[2] = codes */
+  5,   /* field[5] = joining */
   0,   /* field[0] = kind */
   1,   /* field[1] = members */
   3,   /* field[3] = replaced_cluster_id */
@@ -3435,7 +3654,7 @@ static const unsigned swiftwater__v1__step__field_indices_by_name[] = {
 static const ProtobufCIntRange swiftwater__v1__step__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__step__descriptor =
 {
@@ -3445,11 +3664,127 @@ const ProtobufCMessageDescriptor swiftwater__v1__step__descriptor =
   "Swiftwater__V1__Step",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__Step),
-  5,
+  6,
   swiftwater__v1__step__field_descriptors,
   swiftwater__v1__step__field_indices_by_name,
   1,  swiftwater__v1__step__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__step__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__joining__field_descriptors[7] =
+{
+  {
+    "cluster_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Joining, cluster_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "code",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Joining, code),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "missing",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__Joining, n_missing),
+    offsetof(Swiftwater__V1__Joining, missing),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namesakes",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__Joining, n_namesakes),
+    offsetof(Swiftwater__V1__Joining, namesakes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "admissions",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__Joining, n_admissions),
+    offsetof(Swiftwater__V1__Joining, admissions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "loses_writes",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Joining, loses_writes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unrelated",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Joining, unrelated),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__joining__field_indices_by_name[] = {
+  4,   /* field[4] = admissions */
+  0,   /* field[0] = cluster_id */
+  1,   /* field[1] = code */
+  5,   /* field[5] = loses_writes */
+  2,   /* field[2] = missing */
+  3,   /* field[3] = namesakes */
+  6,   /* field[6] = unrelated */
+};
+static const ProtobufCIntRange swiftwater__v1__joining__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__joining__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.Joining",
+  "Joining",
+  "Swiftwater__V1__Joining",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__Joining),
+  7,
+  swiftwater__v1__joining__field_descriptors,
+  swiftwater__v1__joining__field_indices_by_name,
+  1,  swiftwater__v1__joining__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__joining__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__rival__field_descriptors[3] =
@@ -6580,7 +6915,7 @@ const ProtobufCEnumDescriptor swiftwater__v1__cause__descriptor =
   swiftwater__v1__cause__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCEnumValue swiftwater__v1__step_kind__enum_values_by_number[11] =
+static const ProtobufCEnumValue swiftwater__v1__step_kind__enum_values_by_number[15] =
 {
   { "STEP_KIND_OTHER", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_OTHER", 0 },
   { "STEP_KIND_WAIT", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_WAIT", 1 },
@@ -6593,19 +6928,27 @@ static const ProtobufCEnumValue swiftwater__v1__step_kind__enum_values_by_number
   { "STEP_KIND_CLEAR_EARLIER_DATA", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_CLEAR_EARLIER_DATA", 8 },
   { "STEP_KIND_PROMOTE", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_PROMOTE", 9 },
   { "STEP_KIND_READ", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_READ", 10 },
+  { "STEP_KIND_CORRECT_CERTIFICATES", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_CORRECT_CERTIFICATES", 11 },
+  { "STEP_KIND_CORRECT_CLOCK", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_CORRECT_CLOCK", 12 },
+  { "STEP_KIND_BACK_UP", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_BACK_UP", 13 },
+  { "STEP_KIND_REPLACE", "SWIFTWATER__V1__STEP_KIND__STEP_KIND_REPLACE", 14 },
 };
 static const ProtobufCIntRange swiftwater__v1__step_kind__value_ranges[] = {
-{0, 0},{0, 11}
+{0, 0},{0, 15}
 };
-static const ProtobufCEnumValueIndex swiftwater__v1__step_kind__enum_values_by_name[11] =
+static const ProtobufCEnumValueIndex swiftwater__v1__step_kind__enum_values_by_name[15] =
 {
+  { "STEP_KIND_BACK_UP", 13 },
   { "STEP_KIND_CHOOSE_TIMELINE", 7 },
   { "STEP_KIND_CLEAR_EARLIER_DATA", 8 },
+  { "STEP_KIND_CORRECT_CERTIFICATES", 11 },
+  { "STEP_KIND_CORRECT_CLOCK", 12 },
   { "STEP_KIND_FOLLOW", 4 },
   { "STEP_KIND_OTHER", 0 },
   { "STEP_KIND_PROMOTE", 9 },
   { "STEP_KIND_READ", 10 },
   { "STEP_KIND_REBUILD", 3 },
+  { "STEP_KIND_REPLACE", 14 },
   { "STEP_KIND_RESTORE", 6 },
   { "STEP_KIND_START", 2 },
   { "STEP_KIND_UNSET", 5 },
@@ -6618,9 +6961,9 @@ const ProtobufCEnumDescriptor swiftwater__v1__step_kind__descriptor =
   "StepKind",
   "Swiftwater__V1__StepKind",
   "swiftwater.v1",
-  11,
+  15,
   swiftwater__v1__step_kind__enum_values_by_number,
-  11,
+  15,
   swiftwater__v1__step_kind__enum_values_by_name,
   1,
   swiftwater__v1__step_kind__value_ranges,

@@ -67,6 +67,7 @@ extension Installation {
         let strangers = lost.map { addMachine(named: hasOurNames ? $0.name : nil) }
         for (stranger, voter) in zip(strangers, lost) { stranger.listing = Founder(stranger.name, at: voter.listing.hostPort.host) }
         complications.strangers = strangers
+        if !hasOurNames { rivalries.outsiders += strangers }
         if oneIn(3) { complications.untrusted = strangers }
         for stranger in strangers {
             note(stranger, "of an unrelated cluster takes \(stranger.address)")
@@ -128,7 +129,7 @@ extension Installation {
         let restarting = release.pods.filter { !$0.isUp || hidden.key != release.key }
         release.store = hidden.store
         release.key = hidden.key
-        installer.lastRemedies = [:]
+        installer.exited = [:]
         restart(restarting)
         return true
     }

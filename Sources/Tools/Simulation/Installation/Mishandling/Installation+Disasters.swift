@@ -52,10 +52,13 @@ extension Installation {
     }
 
     func nextDisaster() -> [Step] {
-        guard release.episodesLeft > 0 else { return [.once("finish") { [unowned self] in installer.isFinished = true }] }
+        guard release.episodesLeft > 0 else {
+            return (oneIn(2) ? splitting() : []) + [.once("finish") { [unowned self] in installer.isFinished = true }]
+        }
         release.episodesLeft -= 1
         release.codes = []
         release.remedies = 0
+        release.rounds = 0
         release.hasWriters = true
         release.isOrderly = oneIn(2)
         callsHang = oneIn(3)
@@ -110,6 +113,8 @@ extension Installation {
         func bringBack(_ numbers: [Int]) -> [Step] {
             let step = Step.once("bring back the machines \(numbers)") { [unowned self] in
                 release.away.removeAll(where: numbers.contains)
+                // These have missed the rounds so far, but the rebuild was for them too.
+                if !numbers.isEmpty { release.rounds = min(release.rounds, 1) }
                 for machine in numbers.map({ members[$0 - 1] }) where !machine.isEnabled { welcome(machine) }
             }
             return [step, completion()]
@@ -175,6 +180,7 @@ extension Installation {
         later(dice.milliseconds(0...8_000)) { [self, early = exchange(&disasters.early, with: [])] in
             note(nil, "\(early.map(\.name)) return")
             disasters.isReturnDue = false
+            release.rounds = 0
             release.away.removeAll { number in early.contains { $0.number == number } }
             early.forEach(enable)
         }
@@ -230,6 +236,6 @@ extension Installation {
         let cluster = found.parentage.child(salt: UInt32(dice.next() >> 32))
         let identity = Identity(member: drill.id, name: drill.name, cluster: cluster, configuration: alone.encode())
         try RestoredCluster.fill(drill.disk, as: identity, with: keyspace, limits: plan.storageLimits)
-        drill.volume.record = StartRecord(cluster: cluster, lineage: found.lineage.child(of: found.timeline.cluster, after: base)).line
+        drill.volume.record = StartRecord(cluster: cluster, lineage: found.lineage.child(of: found.timeline.cluster, after: base)).lines
     }
 }

@@ -1,6 +1,7 @@
 import Archive
 import Base
 import Consensus
+import Health
 import Keyspace
 import LogFormat
 import Node
@@ -26,6 +27,8 @@ struct Disasters {
     /// Their return is scheduled, so they cannot miss this recovery.
     var isReturnDue = false
     var isDisturbed = false
+    /// Members were forced, so several clusters take writes, and issue the same revisions.
+    var isSplit = false
 
     mutating func begin() {
         owed = []
@@ -38,7 +41,8 @@ struct Disasters {
 // What must hold after each disaster.
 extension Installation {
     func checkWrite(of key: Bytes, at revision: UInt64, on machine: Machine) {
-        guard machine.peerSecret == 0, !isStranger(machine), let cluster = machine.process?.node.identity.cluster else { return }
+        guard machine.peerSecret == 0, !isStranger(machine), !disasters.isSplit else { return }
+        guard let cluster = machine.process?.node.identity.cluster else { return }
         if disasters.replaced.contains(cluster) { report("one-cluster", machine, "takes a write, although its cluster was rebuilt") }
         if !disasters.revisions.insert(revision).inserted { report("revisions", machine, "issues revision \(revision) a second time") }
         disasters.acknowledged.append(key)
@@ -67,7 +71,7 @@ extension Installation {
             case .follow(let follow) where concernsStrangers(follow.code):
                 let isLastResort = hasOfferedRebuild || pod.process?.node.replica.leader != nil
                 if !isLastResort { report("advice", pod, "is told to follow an unrelated cluster before it is offered a rebuild") }
-                if follow.isRelative { report("advice", pod, "takes an unrelated cluster for a relative") }
+                if follow.facts.isRelative { report("advice", pod, "takes an unrelated cluster for a relative") }
             default: break
             }
         }

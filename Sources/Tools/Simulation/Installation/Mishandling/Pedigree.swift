@@ -15,6 +15,8 @@ struct Pedigree {
         var writtenAt = Instant.zero
         /// The members that its leaders have removed.
         var removed: Set<MemberID> = []
+        /// Those of all members that its leaders have had.
+        var addresses: Set<String> = []
         var wasAskedToWrite = false
         /// Of the keyspace after each entry.
         var digests: [Index: UInt64] = [:]

@@ -31,7 +31,7 @@ struct Release {
     var codes: [String] = []
     var isChoiceFresh: Bool { !codes.isEmpty }
     var hasWriters = true
-    /// The operator tries each member's remedies in their printed order.
+    /// The operator tries the steps of a remedy in their printed order.
     var isOrderly = false
 
     var episodesLeft = 4
@@ -40,12 +40,20 @@ struct Release {
     /// The manual promises that the present episode needs no operator.
     var isHarmless = true
     var remedies = 0
+    /// How often the operator has restarted members as a remedy says, since links and certificates work.
+    var rounds = 0
+    /// The pod that was last given a rebuild code.
+    var rebuilder: Machine?
+    /// What a remedy has left to do: the members to remove from a cluster, and the pods that stay stopped during a rebuild.
+    var namesakes: [(cluster: ClusterID, member: MemberID)] = []
+    var stopped: [Machine] = []
 }
 
 extension Installation {
     /// Ten times a second. Clients write to every cluster that has a leader, as they would through a Service.
     func tendRelease() {
         if !isStormy || oneIn(20) { release.store.callsUntilOutage = isStormy && !release.isArchiveAway ? 0 : nil }
+        checkAlarms()
         for machine in members {
             // Only in a simulation does a leader that contradicts committed entries freeze a member. After a rollback that is no fault.
             if pedigree[machine]?.isRolledBack == true, machine.process?.node.replica.glance().brokenLaw != nil { cutPower(of: machine) }

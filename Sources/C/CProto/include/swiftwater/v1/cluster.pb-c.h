@@ -22,7 +22,9 @@ typedef struct Swiftwater__V1__Configuration Swiftwater__V1__Configuration;
 typedef struct Swiftwater__V1__StatusRequest Swiftwater__V1__StatusRequest;
 typedef struct Swiftwater__V1__StatusResponse Swiftwater__V1__StatusResponse;
 typedef struct Swiftwater__V1__Diagnosis Swiftwater__V1__Diagnosis;
+typedef struct Swiftwater__V1__ServedCopy Swiftwater__V1__ServedCopy;
 typedef struct Swiftwater__V1__Step Swiftwater__V1__Step;
+typedef struct Swiftwater__V1__Joining Swiftwater__V1__Joining;
 typedef struct Swiftwater__V1__Rival Swiftwater__V1__Rival;
 typedef struct Swiftwater__V1__ClockOffset Swiftwater__V1__ClockOffset;
 typedef struct Swiftwater__V1__LossyLink Swiftwater__V1__LossyLink;
@@ -165,7 +167,17 @@ typedef enum _Swiftwater__V1__StepKind {
   /*
    * Only in Health: consistent reads work.
    */
-  SWIFTWATER__V1__STEP_KIND__STEP_KIND_READ = 10
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_READ = 10,
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_CORRECT_CERTIFICATES = 11,
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_CORRECT_CLOCK = 12,
+  /*
+   * The follow steps after it are alternatives, if they lead to different clusters.
+   */
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_BACK_UP = 13,
+  /*
+   * Only in Health: these members have lost their data directories.
+   */
+  SWIFTWATER__V1__STEP_KIND__STEP_KIND_REPLACE = 14
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__STEP_KIND)
 } Swiftwater__V1__StepKind;
 typedef enum _Swiftwater__V1__HealthLevel {
@@ -532,10 +544,42 @@ struct  Swiftwater__V1__Diagnosis
    * Why a member without a leader cannot tell what the archive holds of its cluster. Empty if it can, or has no archive.
    */
   ProtobufCBinaryData archive_problem;
+  /*
+   * The member's name. Empty until it has read its directory.
+   */
+  ProtobufCBinaryData member;
+  /*
+   * Where its settings are changed: "flags", "variables" or "chart". Later versions may add names.
+   */
+  ProtobufCBinaryData deployment;
+  /*
+   * This member's and its rivals', while it offers a choice between their clusters.
+   */
+  size_t n_copies;
+  Swiftwater__V1__ServedCopy **copies;
 };
 #define SWIFTWATER__V1__DIAGNOSIS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__diagnosis__descriptor) \
-    , 0, SWIFTWATER__V1__CAUSE__CAUSE_NONE, {0,NULL}, 0,NULL, 0,NULL, {0,NULL} }
+    , 0, SWIFTWATER__V1__CAUSE__CAUSE_NONE, {0,NULL}, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, {0,NULL}, 0,NULL }
+
+
+/*
+ * What a serving member holds.
+ */
+struct  Swiftwater__V1__ServedCopy
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData member;
+  uint64_t cluster_id;
+  uint64_t revision;
+  /*
+   * About when its cluster last took a write, in milliseconds since 1970; 0 if it is not known to have taken any.
+   */
+  uint64_t written_ms;
+};
+#define SWIFTWATER__V1__SERVED_COPY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__served_copy__descriptor) \
+    , {0,NULL}, 0, 0, 0 }
 
 
 /*
@@ -563,14 +607,58 @@ struct  Swiftwater__V1__Step
    * Whole sentences. Empty if the explanation says it all.
    */
   ProtobufCBinaryData text;
+  /*
+   * For steps of the kinds FOLLOW and UNSET.
+   */
+  Swiftwater__V1__Joining *joining;
 };
 #define SWIFTWATER__V1__STEP__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__step__descriptor) \
-    , SWIFTWATER__V1__STEP_KIND__STEP_KIND_OTHER, 0,NULL, 0,NULL, 0, {0,NULL} }
+    , SWIFTWATER__V1__STEP_KIND__STEP_KIND_OTHER, 0,NULL, 0,NULL, 0, {0,NULL}, NULL }
 
 
 /*
- * A member of another cluster that answers in the place of one of this cluster's, or counts this member as its own.
+ * The facts from which a step with a follow code is worded.
+ */
+struct  Swiftwater__V1__Joining
+{
+  ProtobufCMessage base;
+  /*
+   * The cluster to join.
+   */
+  uint64_t cluster_id;
+  ProtobufCBinaryData code;
+  /*
+   * Members that need the code too, but do not answer.
+   */
+  size_t n_missing;
+  ProtobufCBinaryData *missing;
+  /*
+   * The members whose names that cluster has given to other data. An administrator must remove those first.
+   */
+  size_t n_namesakes;
+  ProtobufCBinaryData *namesakes;
+  /*
+   * The arguments of each add-server that an administrator must run afterwards.
+   */
+  size_t n_admissions;
+  ProtobufCBinaryData *admissions;
+  /*
+   * The members have writes that the cluster lacks.
+   */
+  protobuf_c_boolean loses_writes;
+  /*
+   * The two clusters have no history in common.
+   */
+  protobuf_c_boolean unrelated;
+};
+#define SWIFTWATER__V1__JOINING__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__joining__descriptor) \
+    , 0, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
+
+
+/*
+ * A member of another cluster that answers in the place of a present or former member, or counts this member as its own.
  */
 struct  Swiftwater__V1__Rival
 {
@@ -1622,6 +1710,25 @@ Swiftwater__V1__Diagnosis *
 void   swiftwater__v1__diagnosis__free_unpacked
                      (Swiftwater__V1__Diagnosis *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ServedCopy methods */
+void   swiftwater__v1__served_copy__init
+                     (Swiftwater__V1__ServedCopy         *message);
+size_t swiftwater__v1__served_copy__get_packed_size
+                     (const Swiftwater__V1__ServedCopy   *message);
+size_t swiftwater__v1__served_copy__pack
+                     (const Swiftwater__V1__ServedCopy   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__served_copy__pack_to_buffer
+                     (const Swiftwater__V1__ServedCopy   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ServedCopy *
+       swiftwater__v1__served_copy__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__served_copy__free_unpacked
+                     (Swiftwater__V1__ServedCopy *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__Step methods */
 void   swiftwater__v1__step__init
                      (Swiftwater__V1__Step         *message);
@@ -1640,6 +1747,25 @@ Swiftwater__V1__Step *
                       const uint8_t       *data);
 void   swiftwater__v1__step__free_unpacked
                      (Swiftwater__V1__Step *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__Joining methods */
+void   swiftwater__v1__joining__init
+                     (Swiftwater__V1__Joining         *message);
+size_t swiftwater__v1__joining__get_packed_size
+                     (const Swiftwater__V1__Joining   *message);
+size_t swiftwater__v1__joining__pack
+                     (const Swiftwater__V1__Joining   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__joining__pack_to_buffer
+                     (const Swiftwater__V1__Joining   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__Joining *
+       swiftwater__v1__joining__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__joining__free_unpacked
+                     (Swiftwater__V1__Joining *message,
                       ProtobufCAllocator *allocator);
 /* Swiftwater__V1__Rival methods */
 void   swiftwater__v1__rival__init
@@ -2554,8 +2680,14 @@ typedef void (*Swiftwater__V1__StatusResponse_Closure)
 typedef void (*Swiftwater__V1__Diagnosis_Closure)
                  (const Swiftwater__V1__Diagnosis *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__ServedCopy_Closure)
+                 (const Swiftwater__V1__ServedCopy *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__Step_Closure)
                  (const Swiftwater__V1__Step *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__Joining_Closure)
+                 (const Swiftwater__V1__Joining *message,
                   void *closure_data);
 typedef void (*Swiftwater__V1__Rival_Closure)
                  (const Swiftwater__V1__Rival *message,
@@ -2717,7 +2849,9 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__configuration__descripto
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__diagnosis__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__served_copy__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__step__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__joining__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__rival__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__clock_offset__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lossy_link__descriptor;
