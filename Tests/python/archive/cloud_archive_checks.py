@@ -1,4 +1,4 @@
-"""Instance roles, proxies and KMS keys. test_cloud_archive.py runs these tests in a network of their own."""
+"""Instance roles, proxies and KMS keys. test_cloud_archive.py runs these checks in a network of their own."""
 
 import base64
 import os
@@ -37,7 +37,7 @@ def bucket(archiving):
     return archiving.bucket()
 
 
-def test_only_the_options_bring_in_the_role_and_the_proxy(archiving, role, bucket, monkeypatch):
+def check_only_the_options_bring_in_the_role_and_the_proxy(archiving, role, bucket, monkeypatch):
     proxy = Tinyproxy(archiving, bucket.server_port)
     for name in "HTTPS_PROXY", "ALL_PROXY":
         monkeypatch.setenv(name, f"http://127.0.0.1:{proxy.port}")
@@ -66,7 +66,7 @@ def assume_role(s3):
     return {"AccessKeyId": fields["AccessKeyId"], "SecretAccessKey": fields["SecretAccessKey"], "Token": fields["SessionToken"]}
 
 
-def test_the_archive_outlasts_two_renewals_and_an_outage_of_the_proxy(archiving, role, monkeypatch):
+def check_the_archive_outlasts_two_renewals_and_an_outage_of_the_proxy(archiving, role, monkeypatch):
     monkeypatch.setenv("MINIO_KMS_SECRET_KEY", f"vault:{base64.b64encode(os.urandom(32)).decode()}")
     s3 = S3(archiving)
     recorder = Recorder(archiving, s3.port)
@@ -114,7 +114,7 @@ def test_the_archive_outlasts_two_renewals_and_an_outage_of_the_proxy(archiving,
         assert "Proxy-Authorization" not in headers
 
 
-def test_credentials_that_the_service_repeats_are_not_fetched_for_each_request(archiving, role, bucket):
+def check_credentials_that_the_service_repeats_are_not_fetched_for_each_request(archiving, role, bucket):
     role.answers[ROLES + role.ROLE] = 200, role.document(role.mint(), time.time() - 10)
     cluster, keys = archiving.cluster(*FAST, url=bucket.url + INSTANCE)
     for i in range(5):
@@ -129,7 +129,7 @@ def test_credentials_that_the_service_repeats_are_not_fetched_for_each_request(a
     assert cluster.wait_for_archive()["gaps"] == 0
 
 
-def test_a_slow_role_service_does_not_let_a_superseded_volume_serve(archiving, role, bucket):
+def check_a_slow_role_service_does_not_let_a_superseded_volume_serve(archiving, role, bucket):
     address, old = free_address(), archiving.directory / "old"
     flags = ["--bootstrap", "auto", "--initial-cluster", f"n1={address}", "--archive", bucket.url + INSTANCE, "--archive-restore", *FAST]
     member = Daemon(archiving, "n1", flags, address)
@@ -157,20 +157,20 @@ def test_a_slow_role_service_does_not_let_a_superseded_volume_serve(archiving, r
     (ROLES, (404, ""), 2, "attach an instance profile"),
     (ROLES + RoleService.ROLE, (200, '{"Code": "AssumeRoleUnauthorizedAccess", "Message": "no trust"}'), 2, "UnauthorizedAccess: no trust"),
     (ROLES + RoleService.ROLE, (200, "{"), 3, "malformed")])
-def test_a_refusal_of_the_role_service_is_named(archiving, role, bucket, path, answer, status, named):
+def check_a_refusal_of_the_role_service_is_named(archiving, role, bucket, path, answer, status, named):
     role.answers[path] = answer
     assert named in archiving.refusal(url=bucket.url + INSTANCE, status=status)
     assert role.requests[-1][1] == path
 
 
-def test_a_token_that_never_arrives_names_the_hop_limit(archiving, role, bucket):
+def check_a_token_that_never_arrives_names_the_hop_limit(archiving, role, bucket):
     role.drops_tokens = True
     assert "raise the instance's hop limit" in archiving.refusal(url=bucket.url + INSTANCE, status=3)
     assert set(role.requests) == {("PUT", "/latest/api/token")}
 
 
 @pytest.mark.parametrize("kind", [WEB, CONTAINER])
-def test_sts_is_behind_the_proxy_and_a_containers_agent_is_not(archiving, monkeypatch, kind):
+def check_sts_is_behind_the_proxy_and_a_containers_agent_is_not(archiving, monkeypatch, kind):
     with Service(archiving) as service:
         (archiving.directory / ".aws/credentials").unlink()
         address, ports = f"http://127.0.0.1:{service.server_port}", [service.bucket.server_port, service.server_port]
@@ -181,7 +181,7 @@ def test_sts_is_behind_the_proxy_and_a_containers_agent_is_not(archiving, monkey
         service.shutdown()
 
 
-def test_a_failed_connection_names_the_remedy(archiving, bucket):
+def check_a_failed_connection_names_the_remedy(archiving, bucket):
     proxy, closed = Tinyproxy(archiving, bucket.server_port), f"s3://b?endpoint=http://{free_address()}"
     errors = archiving.refusal(url=closed, env={"HTTPS_PROXY": f"http://user:hunter2@127.0.0.1:{proxy.port}"}, status=3)
     assert "HTTPS_PROXY is ignored" in errors and "--archive-proxy" in errors and "hunter2" not in errors
@@ -191,7 +191,7 @@ def test_a_failed_connection_names_the_remedy(archiving, bucket):
         assert "demands a valid user and password" in archiving.refusal(*flags, url=bucket.url, status=3)
 
 
-def test_a_bucket_that_refuses_puts_suggests_a_kms_key(archiving, bucket):
+def check_a_bucket_that_refuses_puts_suggests_a_kms_key(archiving, bucket):
     cluster, keys = archiving.cluster(*FAST, url=bucket.url)
     bucket.denies = lambda request: request.command == "PUT"
     keys.put(b"k", b"v")
@@ -216,12 +216,12 @@ def check_config(archiving, *flags, status, **options):
     ("--archive s3://b --archive-proxy http://me@127.0.0.1:1 --archive-proxy-password-file /dev/null", "must hold one line"),
     ("--archive s3://b?credentials=id:hunter2", "only credentials=instance"),
     ("--archive s3://b?kms-key=", "kms-key"), ("--archive s3://b?kms-key=a%0Ab", "kms-key")])
-def test_a_wrong_setting_is_refused(archiving, bucket, flags, named):
+def check_a_wrong_setting_is_refused(archiving, bucket, flags, named):
     errors = check_config(archiving, *flags.split(), status=64)
     assert named in errors and "hunter2" not in errors
 
 
-def test_ignored_settings_are_named_and_a_check_contacts_nobody(archiving, role, bucket):
+def check_ignored_settings_are_named_and_a_check_contacts_nobody(archiving, role, bucket):
     keys = ["role_arn", "credential_process", "sso_session", "use_fips_endpoint"]
     assert check_config(archiving, "--archive", "s3://b?credentials=instance", status=0) == ""
     assert "AWS_EC2_METADATA_DISABLED" in check_config(

@@ -8,12 +8,12 @@ import pytest
 from rig import OWN_NETWORK, ROOT
 
 pytestmark = pytest.mark.suite(slow=True, seconds=60)
-MAIN_PATH = "test_only_the_options_bring_in_the_role_and_the_proxy"
+MAIN_PATH = "check_only_the_options_bring_in_the_role_and_the_proxy"
 
 
 def check(rig, selection):
     checks = Path(__file__).with_name("cloud_archive_checks.py")
-    rig.run(*OWN_NETWORK, sys.executable, "-m", "pytest", "-p", "no:cacheprovider", checks, "-k", selection,
+    rig.run(*OWN_NETWORK, sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-o", "python_functions=check_", checks, "-k", selection,
             env={"SWIFTWATER_BIN_DIR": rig.binaries}, cwd=ROOT, timeout=280, status=0)
 
 
