@@ -218,7 +218,7 @@ def test_bad_bodies(member):
                    '{"key":"a","value":{"data":"x"},"request_id":{"session_id":"1","sequence":0}}',
                    '{"key":"a","value":{"data":"x"},"request_id":{"session_id":"1","sequence":-1}}',
                    '{"key":"a","value":{"data":"x"},"request_id":{"session_id":"99999999999999999999","sequence":1}}'],
-        "kv/append": ['{"key":"a"}', '{"key":"a","suffix":"x","item":"y"}', '{"key":"a","item":{"base64":"aGk="}}'],
+        "kv/append": ['{"key":"a"}', '{"key":"a","suffix":"x","item":"y"}', '{"key":"a","item":{"base64":"/w=="}}'],
         "kv/keys": ['{"limit":0}', '{"limit":10001}', '{"limit":-1}', '{"limit":1.5}', '{"limit":"1"}', '{"prefix":1}'],
         "kv/ping": ['{"x":1}', "1"],
         "kv/transact": ["{}", '{"operations":[]}', '{"operations":{}}', '{"operations":[{}]}', '{"operations":[{"fly":{}}]}',
