@@ -198,7 +198,7 @@ def check_a_bucket_that_refuses_puts_suggests_a_kms_key(archiving, bucket):
     eventually(lambda: "add ?kms-key=ID" in cluster.status()["archive"]["problem"], "the refusal shows")
 
 
-def check_config(archiving, *flags, status, **options):
+def run_config_check(archiving, *flags, status, **options):
     return archiving.run(archiving.binaries / "swiftwaterd", "--check-config", *flags, status=status, **options).stderr
 
 
@@ -217,20 +217,20 @@ def check_config(archiving, *flags, status, **options):
     ("--archive s3://b?credentials=id:hunter2", "only credentials=instance"),
     ("--archive s3://b?kms-key=", "kms-key"), ("--archive s3://b?kms-key=a%0Ab", "kms-key")])
 def check_a_wrong_setting_is_refused(archiving, bucket, flags, named):
-    errors = check_config(archiving, *flags.split(), status=64)
+    errors = run_config_check(archiving, *flags.split(), status=64)
     assert named in errors and "hunter2" not in errors
 
 
 def check_ignored_settings_are_named_and_a_check_contacts_nobody(archiving, role, bucket):
     keys = ["role_arn", "credential_process", "sso_session", "use_fips_endpoint"]
-    assert check_config(archiving, "--archive", "s3://b?credentials=instance", status=0) == ""
-    assert "AWS_EC2_METADATA_DISABLED" in check_config(
+    assert run_config_check(archiving, "--archive", "s3://b?credentials=instance", status=0) == ""
+    assert "AWS_EC2_METADATA_DISABLED" in run_config_check(
         archiving, "--archive", "s3://b?credentials=instance", env={"AWS_EC2_METADATA_DISABLED": "true"}, status=64)
     (archiving.directory / ".aws/config").write_text("[default]\n" + "".join(f"{key} = true\n" for key in keys))
     variables = {"AWS_USE_FIPS_ENDPOINT": "true", "AWS_USE_DUALSTACK_ENDPOINT": "True"}
-    warnings = check_config(archiving, "--archive", "s3://b", env=variables, status=0)
+    warnings = run_config_check(archiving, "--archive", "s3://b", env=variables, status=0)
     assert all(name in warnings for name in [*keys, *variables]), warnings
-    assert "FIPS" not in check_config(archiving, "--archive", bucket.url, env=variables, status=0)
+    assert "FIPS" not in run_config_check(archiving, "--archive", bucket.url, env=variables, status=0)
     assert "warning: role_arn" in archiving.refusal(url=bucket.url, status=2)
     assert "the profile 'typo' does not exist" in archiving.refusal(url=bucket.url, env={"AWS_PROFILE": "typo"}, status=64)
     assert role.connections == 0
