@@ -13,8 +13,8 @@ MAIN_PATH = "check_only_the_options_bring_in_the_role_and_the_proxy"
 
 def check(rig, selection):
     checks = Path(__file__).with_name("cloud_archive_checks.py")
-    rig.run(*OWN_NETWORK, sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-o", "python_functions=check_", checks, "-k", selection,
-            env={"SWIFTWATER_BIN_DIR": rig.binaries}, cwd=ROOT, timeout=280, status=0)
+    rig.run(*OWN_NETWORK, sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-o", "python_functions=check_", checks,
+            "-k", selection, env={"SWIFTWATER_BIN_DIR": rig.binaries}, cwd=ROOT, timeout=280, status=0)
 
 
 @pytest.mark.main_path
