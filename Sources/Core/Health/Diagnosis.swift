@@ -179,7 +179,7 @@ extension Diagnosis.Step {
     /// `members` are both ends of each link that fails.
     public static func correctingCertificates(of members: [String]) -> Self {
         let names = members.distinct.sorted()
-        let text = "TLS fails between \(names.listed): correct their certificates, revocation lists or trusted authorities."
+        let text = "TLS fails between \(names.listed): correct their certificates, revocation lists, trusted authorities or peer secrets."
         return Self(.correctCertificates, members: names, text: text)
     }
 

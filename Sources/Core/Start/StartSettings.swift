@@ -103,8 +103,6 @@ public struct StartLimits: Sendable {
     public var urgency = Interval.seconds(10)
     /// A sole voter waits this long for a listed member that is loading data.
     public var silence = Interval.seconds(60)
-    /// A founder waits this long for a name server to say whether the group's name has addresses.
-    public var lookupPatience = Interval.seconds(15)
     /// A rebuild waits this long for the archive and for silent voters.
     public var rebuildPatience = Interval.seconds(20)
     /// After this long without a leader, a member is waking again, and says what is missing.

@@ -125,7 +125,7 @@ struct Roster: Sendable {
 }
 
 extension Roster.Contact {
-    fileprivate func isAt(_ endpoint: String) -> Bool {
+    func isAt(_ endpoint: String) -> Bool {
         role != .ownFormerAddress && endpoints.contains { $0 == endpoint || $0.endpointAddress == endpoint.endpointAddress }
     }
 }

@@ -30,9 +30,11 @@ struct AutomaticFounding: FoundingRule {
             $0.configuration?.configuration[name: name] == nil || search.advertisement.contradicts($0) ? nil : $0
         }
         for member in (search.peers + [counted]).flatMap({ $0?.configuration?.configuration.members ?? [] })
-        where member.name != name && HostPort(member.address) != nil && !search.roster.contacts.contains(where: { $0.name == member.name })
-        {
-            search.roster.mention((member.name, member.endpoints), until: .never)
+        where member.name != name && HostPort(member.address) != nil {
+            let namesakes = search.roster.contacts.filter { $0.name == member.name && !$0.isAt(member.endpoints[0]) }
+            if namesakes.contains(where: { $0.hello?.from == member.id }) { continue }
+            // Another host may have taken over a known name, and lead. Or the address is outdated, and must not block a founding for good.
+            search.roster.mention((member.name, member.endpoints), until: namesakes.isEmpty ? .never : search.now + patience)
         }
         if !search.isUnopposed { search.earlier = nil }
     }

@@ -12,9 +12,7 @@ extension ClusterSearch {
 
     /// Why a cluster may be running at the group's addresses. A name without addresses is no reason, since many list only ready hosts.
     var groupObjection: String? {
-        if let name = group.name, !group.isResolved, now < beganAt + settings.limits.lookupPatience {
-            return "no name server has answered for \(name.host)"
-        }
+        if let name = group.name, !group.isResolved { return "no name server has answered for \(name.host); check DNS" }
         for contact in group.roster.contacts {
             guard let objection = objection(at: contact) else { continue }
             return "at \(contact.endpoint.endpointAddress), \(objection)"

@@ -16,6 +16,7 @@ struct HostGroup {
     /// The name leads to one ready host at a time. Otherwise it lists every host, and the last one that was terminated.
     var isBalanced = false
     var reusesPlaces = false
+    var hasNameServer = true
     var replacementsLeft = 0
     var terminated: [Machine] = []
     /// For each member that a leader has begun to evict, the first entry that was not committed then.
@@ -42,6 +43,7 @@ extension Installation {
     }
 
     func lookUpGroup() -> [HostPort]? {
+        guard group.hasNameServer else { return nil }
         if isStormy, oneIn(10) { return oneIn(2) ? nil : [] }
         guard group.isBalanced else { return (running + group.terminated.suffix(1)).map(\.listing.hostPort) }
         let ready = running.filter { $0.process?.node.replica.leader != nil }
@@ -165,7 +167,10 @@ extension Installation {
                 enable(founder)
             }
         }
-        return [start, recovery()]
+        guard oneIn(4) else { return [start, recovery()] }
+        let outage = Step.once("stop the name server") { [unowned self] in group.hasNameServer = false }
+        let repair = Step.once("repair the name server") { [unowned self] in group.hasNameServer = true }
+        return [outage, start, pause(90), pause(90), repair, recovery()]
     }
 
     private func silentLearner() -> [Step] {
