@@ -153,7 +153,7 @@ extension OperationResult {
         case .put(let before): bytes(before?.value)
         case .range(let page), .rangeDeleted(let page): page.entries.reduce(0) { $0 + bytes($1.value) }
         case .transaction(let results, _): results.reduce(0) { $0 + $1.listBytes }
-        case .pong, .set, .length, .appended, .incremented, .keys: 0
+        case .pong, .set, .length, .appended, .incremented, .keys, .queue: 0
         }
     }
 }

@@ -69,6 +69,10 @@ struct Routes {
         add("POST", "/v1/lease/contend", LeasesAPI.contend)
         add("POST", "/v1/lease/list", LeasesAPI.list)
         add("POST", "/v1/lease/lock", within: nil, LeasesAPI.lock)
+        add("POST", "/v1/queue/take", within: nil, QueueAPI.take)
+        add("POST", "/v1/queue/retry", QueueAPI.retry)
+        add("POST", "/v1/queue/show", QueueAPI.show)
+        add("POST", "/v1/queue/list", QueueAPI.list)
     }
 
     private mutating func addCluster(_ telemetry: Telemetry) {

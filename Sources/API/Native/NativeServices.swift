@@ -12,6 +12,7 @@ public enum NativeServices {
 
     public static func register(on methods: Methods) {
         KVService.register(on: methods)
+        QueueService.register(on: methods)
         GatherService.register(on: methods)
         registerLeases(on: methods)
         registerCluster(on: methods)

@@ -98,7 +98,7 @@ extension Ledger.Account {
         case .abandonedBytes: ("abandoned_bytes", "bytes of cancelled requests")
         case .watchers: ("watchers", "watchers")
         case .watchedBytes: ("watched_bytes", "bytes of watched keys")
-        case .lockWaiters: ("lock_waiters", "lock waiters")
+        case .lockWaiters: ("lock_waiters", "waiters for locks and jobs")
         case .healthWatchers: ("health_watchers", "health watchers")
         case .dashboards: ("dashboards", "dashboards")
         case .fetches: ("fetches", "log fetches")

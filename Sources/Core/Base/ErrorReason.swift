@@ -28,6 +28,8 @@ public enum ErrorReason: String, Sendable, CaseIterable {
     case notCounter, counterOutOfBounds
     /// A key's expiry cannot be renewed, because its lease is not its own.
     case sharedLease
+    /// A job cannot commit, because it was cancelled or its claim has ended.
+    case claimLost
 
     // See `AuthRefusal`.
     case anonymous, unknownCaller, denied, wrongPassword, authIsOff, noRootUser, noRootRole, needsRoot

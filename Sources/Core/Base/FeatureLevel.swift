@@ -66,10 +66,23 @@ public struct FeatureLevel: Number {
     public static let deltas = counters
     /// A set may grant a lease with a chosen ID, or keep the lease of a key that may be missing.
     public static let namedLeases: FeatureLevel = 23
+    /// Commands may write to work queues.
+    public static let queues = namedLeases
+    /// A key's own lease records its end in the log's time, until it is first renewed.
+    public static let leaseEnds = namedLeases
     /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
     public static let lastAutomatic = allowances
     /// What this program can.
     public static let newest = namedLeases
+
+    /// What a client that needs this level has asked for.
+    public var feature: String {
+        switch self {
+        case .prefixQuotas: "a quota for a prefix"
+        case .counters: "increment"
+        default: "this request"
+        }
+    }
 }
 
 extension Entry {

@@ -227,12 +227,18 @@
 
     // Lease checkpoints
     case renewalKeepsCheckpoint = "renewal-keeps-checkpoint"
+    case renewalKeepsEnd = "renewal-keeps-end"
     case checkpointIgnored = "checkpoint-ignored"
 
     // The scheduler
     case noReservedShare = "no-reserved-share"
     case firstComeFirstServed = "first-come-first-served"
     case watchersNotByClient = "watchers-not-by-client"
+
+    // Work queues
+    case jobClaimedTwice = "job-claimed-twice"
+    case commitAfterLostClaim = "commit-after-lost-claim"
+    case jobNeverTaken = "job-never-taken"
 
     // Converting etcd's data
     case conversionByMajority = "conversion-by-majority"

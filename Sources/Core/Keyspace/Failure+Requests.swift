@@ -12,6 +12,16 @@ extension Failure {
         Failure(.failedPrecondition, "\(feature) needs a finalized upgrade: run `swiftwater upgrade finalize`", reason: .notFinalized)
     }
 
+    /// For a request that needs a higher feature level than the cluster has.
+    public static func unsupported(below level: FeatureLevel) -> Failure {
+        switch level {
+        case .history: .needsUpgrade
+        case .leases: .leasesUnknown
+        case .users: .usersUnknown
+        default: level > .lastAutomatic ? .needsFinalizing(level.feature) : .rangesUnknown
+        }
+    }
+
     /// A repeat gets the first request's answer, which answers no other kind of request.
     public static let otherRequest = Failure(
         .failedPrecondition, "this request_id belongs to an earlier request of another kind: use each sequence for one request",

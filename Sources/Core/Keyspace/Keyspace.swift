@@ -37,10 +37,12 @@ public struct Keyspace: ~Copyable {
     /// It follows an etcd: its revisions are that one's, clients do not write, and no lease ends by itself.
     public var isMirror: Bool { contents.isMirror }
 
-    /// No session or token ends before the log's time is beyond this; nil when none is open.
+    /// No session or token ends before the log's time is beyond this. Nil when nothing depends on that time, as a lease's recorded
+    /// end also does.
     public var nextExpiryMs: UInt64? {
         let tokens = contents.auth.tokens.nextExpiryMs
-        return sessionCount > 0 ? min(contents.sessions.nextExpiry, tokens) : tokens == .max ? nil : tokens
+        if sessionCount > 0 { return min(contents.sessions.nextExpiry, tokens) }
+        return tokens == .max && contents.leases.endCount == 0 ? nil : tokens
     }
 
     /// How many sessions are open.

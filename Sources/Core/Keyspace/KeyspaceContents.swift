@@ -10,6 +10,7 @@ struct KeyspaceContents: Sendable {
     var sessions = SessionTable()
     var history = History()
     var leases = LeaseTable()
+    var jobs = JobIndex()
     var auth = AuthTable()
     var settings = StoreSettings()
     var quotas = QuotaTable()
@@ -106,7 +107,7 @@ struct KeyspaceContents: Sendable {
             var result = try read(query, at: number, &budget, rebuilt: &rebuilt)
             rebuilt += result.rebuild()
             return result
-        case .set, .setLeased, .delete, .append, .appendItem, .deleteRange, .put, .increment, .transact:
+        case .set, .setLeased, .delete, .append, .appendItem, .deleteRange, .put, .increment, .queue, .transact:
             preconditionFailure("a write or a transaction was asked for as one read")
         }
     }

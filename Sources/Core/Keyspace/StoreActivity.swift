@@ -10,10 +10,10 @@ public struct StoreActivity: Sendable {
     public internal(set) var leasesExpired = 0
 
     mutating func note(_ operation: Operation) {
-        switch operation {
-        case .set, .setLeased, .put, .append, .appendItem, .increment: puts += 1
-        case .delete, .deleteRange: deletes += 1
-        case .ping, .get, .strlen, .keys, .past, .range, .transact: break
+        switch operation.traits.effect {
+        case .puts, .editsQueue: puts += 1
+        case .deletes: deletes += 1
+        case .reads, .nests: break
         }
     }
 

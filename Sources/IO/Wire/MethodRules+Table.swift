@@ -20,6 +20,7 @@ extension MethodRules {
     private static let native: [Row] = {
         let kv = "/swiftwater.v1.KV/"
         let lease = "/swiftwater.v1.Lease/"
+        let queue = "/swiftwater.v1.Queue/"
         let cluster = "/swiftwater.v1.Cluster/"
         let auth = "/swiftwater.v1.Auth/"
         let fault = "/swiftwater.v1.Fault/"
@@ -34,6 +35,8 @@ extension MethodRules {
             row(lease, ["KeepAlive"], .user, .exempt, hold: .never, for: .clients),
             row(
                 lease, ["Grant", "Revoke", "TimeToLive", "Expiry", "List", "Lock", "Contend"], .data, .counted, hold: .never, for: .clients),
+            row(queue, ["Put", "Cancel", "Retry", "Show", "List"], .data, .counted, hold: .never, for: .clients),
+            row(queue, ["Take", "Finish"], .data, .exempt, hold: .never, for: .clients),
             row(cluster, ["Status"], .user, .exempt, hold: .never, for: .clients),
             row(cluster, ["OpenSession", "RevisionAt", "Events"], .user, .counted, hold: .never, for: .clients),
             row(cluster, ["Backup", "RequestLog"], .backup, .counted, hold: .never, for: .clients),
@@ -88,6 +91,7 @@ extension MethodRules {
     private static let routes: [Row] = {
         let kv = "/v1/kv/"
         let lease = "/v1/lease/"
+        let queue = "/v1/queue/"
         let cluster = "/v1/cluster/"
         let auth = "/v1/auth/"
         return [
@@ -99,6 +103,9 @@ extension MethodRules {
             row(lease, ["keep-alive"], .user, .exempt, hold: .never, for: .clients),
             row(lease, ["grant", "revoke", "expiry", "lock", "contend"], .data, .counted, hold: .never, for: .clients),
             row(lease, ["time-to-live", "list"], .data, .counted, hold: .never, for: .readOnlyDashboard),
+            row(queue, ["put", "cancel", "retry"], .data, .counted, hold: .never, for: .clients),
+            row(queue, ["take", "finish"], .data, .exempt, hold: .never, for: .clients),
+            row(queue, ["show", "list"], .data, .counted, hold: .never, for: .readOnlyDashboard),
             row(cluster, ["open-session"], .user, .counted, hold: .never, for: .clients),
             row(
                 cluster, ["transfer-leadership", "add-server", "remove-server", "set-member"], .administer, .exempt, hold: .never,

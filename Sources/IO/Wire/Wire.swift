@@ -37,6 +37,14 @@ public enum Wire {
         public static let leaseContend = "/swiftwater.v1.Lease/Contend"
         public static let leaseExpiry = "/swiftwater.v1.Lease/Expiry"
 
+        public static let queuePut = "/swiftwater.v1.Queue/Put"
+        public static let queueTake = "/swiftwater.v1.Queue/Take"
+        public static let queueFinish = "/swiftwater.v1.Queue/Finish"
+        public static let queueCancel = "/swiftwater.v1.Queue/Cancel"
+        public static let queueRetry = "/swiftwater.v1.Queue/Retry"
+        public static let queueShow = "/swiftwater.v1.Queue/Show"
+        public static let queueList = "/swiftwater.v1.Queue/List"
+
         public static let authSignIn = "/swiftwater.v1.Auth/SignIn"
         public static let authSignOut = "/swiftwater.v1.Auth/SignOut"
         public static let authDescribe = "/swiftwater.v1.Auth/DescribeAuth"
@@ -79,21 +87,10 @@ public enum Wire {
         public static let faultExpireElectionTimer = "/swiftwater.v1.Fault/ExpireElectionTimer"
 
         /// Those that exist only where faults are enabled.
-        public static let faults = [
-            faultSetLinks, faultDropNext, faultHeal, faultListFaults, faultExpireElectionTimer,
-        ]
-
+        public static let faults = paths(under: "/swiftwater.v1.Fault/")
         /// All others.
-        public static let all = [
-            kvPing, kvGet, kvSet, kvStrlen, kvDelete, kvAppend, kvIncrement, kvKeys, kvRange, kvTransact, kvGather,
-            kvWatch, kvProgress, kvCompact, leaseGrant, leaseKeepAlive, leaseRevoke, leaseTimeToLive, leaseList, leaseLock,
-            leaseContend, leaseExpiry,
-            mirrorFollow, authSignIn, authSignOut, authDescribe, authChange,
-            clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterSetMember, clusterTransferLeadership,
-            clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade, clusterRevisionAt,
-            clusterUsage, clusterSetQuota, clusterListQuotas, clusterTop, clusterEvents,
-            raftHello, raftRequestVote, raftAppendEntries, raftInstallSnapshot, raftTimeoutNow, raftPropose,
-            raftReadIndex, raftFetch, raftChangeMembers, raftTunnel,
-        ]
+        public static let all = paths(under: "/swiftwater.v1.").filter { !faults.contains($0) }
+
+        private static func paths(under prefix: String) -> [String] { MethodRules.table.keys.filter { $0.hasPrefix(prefix) }.sorted() }
     }
 }

@@ -27,6 +27,7 @@ public final class Store {
     public let spaceAlarm: SpaceAlarm
     public let leases = Leases()
     public let locks = Locks()
+    public let queues = Queues()
     public let backups: Backups
     public let load: LoadMeter
     public internal(set) var isStopping = false
@@ -94,6 +95,7 @@ public final class Store {
         versions.end(effects.group.endedReaders)
         gate.endCallsOfOldPasswords()
         watches.deliver(effects.group.news)
+        queues.wake(in: self)
         // After the news: a watch that ends is told its progress, which includes this turn's changes.
         if cluster.leader == nil, cluster.isRemoved { endOpenStreams(.removed) } else if let streamsEnd { endOpenStreams(streamsEnd) }
     }
@@ -106,6 +108,7 @@ public final class Store {
 
     private func endOpenStreams(_ failure: Failure) {
         leases.endStreams(failure)
+        queues.endWaits(failure)
         watches.endAll(failure)
     }
 

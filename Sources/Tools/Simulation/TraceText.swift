@@ -56,28 +56,7 @@ extension Outcome.Result {
 }
 
 extension OperationResult {
-    fileprivate var text: String {
-        switch self {
-        case .pong: "PONG"
-        case .set, .appended, .put: "OK"
-        case .value(let value, _, _, _, _), .deleted(let value): value?.text ?? "(nil)"
-        case .incremented(let sum): "\(sum)"
-        case .length(let length): "\(length)"
-        case .keys(let keys): "keys \(keys)"
-        case .range(let page): "\(page.count) keys: \(page.entries.map(\.key))"
-        case .rangeDeleted(let page): "\(page.count) keys deleted"
-        case .transaction(let results, let succeeded): "\(succeeded ? "" : "else ")(\(results.map(\.text).joined(separator: "; ")))"
-        }
-    }
-}
-
-extension Value {
-    fileprivate var text: String {
-        switch self {
-        case .data(let data): "\"\(data)\""
-        case .list(let items): "\(items)"
-        }
-    }
+    fileprivate var text: String { text { "\"\($0)\"" } }
 }
 
 extension PeerNote {

@@ -67,62 +67,33 @@ extension Operation {
     /// What it does, to which key, with what; `size` when the value was cut.
     fileprivate var logged: JSONObject {
         var fields: JSONObject = ["operation": name, "key": key?.cutForDisplay]
-        func put(_ name: String, _ bytes: Bytes) {
+        // Of a transaction within another, only how many operations it has.
+        if case .transact(let transaction) = self { fields += ["items": transaction.operations.count + transaction.otherwise.count] }
+        func show(_ bytes: Bytes, as name: String) {
             fields += [name: bytes.cutForDisplay, "size": bytes.count > shownBytes ? bytes.count : nil]
         }
-        if case .setLeased(_, _, let lease) = self {
-            fields += ["lease": lease.grantedID, "ttl_ms": lease.newTTLMs, "keep_lease": lease.isKept ? true : nil]
-        }
-        switch self {
-        case .past(let revision, let operation): return operation.logged + ["at_revision": revision]
-        case .ping, .get, .strlen, .delete, .keys, .range, .deleteRange: break
-        case .put(let asked):
-            if asked.lease != 0 { fields += ["lease": asked.lease] }
-            if case .data(let data)? = asked.value { put("data", data) }
-        // Of a transaction within another, only how many operations it has.
-        case .transact(let transaction): fields += ["items": transaction.operations.count + transaction.otherwise.count]
-        case .set(_, .data(let data)), .setLeased(_, .data(let data), _): put("data", data)
-        case .set(_, .list(let items)), .setLeased(_, .list(let items), _):
-            var room = shownBytes
-            let shown = items.prefix { item in
-                room -= item.count + 1
-                return room >= 0
+        for (name, argument) in arguments {
+            switch argument {
+            case .bytes(let bytes): show(bytes, as: name)
+            case .value(.data(let data)): show(data, as: "data")
+            case .value(.list(let items)):
+                var room = shownBytes
+                let shown = items.prefix { item in
+                    room -= item.count + 1
+                    return room >= 0
+                }
+                fields += ["items": items.count, "list": shown]
+            case .unsigned(let number): fields += [name: number]
+            case .signed(let number): fields += [name: number]
+            case .flag: fields += [name: true]
             }
-            fields += ["items": items.count, "list": shown]
-        case .append(_, let suffix): put("suffix", suffix)
-        case .appendItem(_, let item): put("item", item)
-        case .increment(let increment): fields += ["by": increment.amount, "ttl_ms": increment.ttlMs]
         }
         return fields
-    }
-
-    private var name: String {
-        switch self {
-        case .ping: "ping"
-        case .get: "get"
-        case .set, .setLeased: "set"
-        case .strlen: "strlen"
-        case .delete: "delete"
-        case .append, .appendItem: "append"
-        case .increment: "increment"
-        case .keys: "keys"
-        case .transact: "transact"
-        case .past(_, let operation): operation.name
-        case .range: "range"
-        case .deleteRange: "delete_range"
-        case .put: "put"
-        }
     }
 }
 
 extension Bytes {
-    /// The first bytes; where they are text, not half of a character.
-    fileprivate var cutForDisplay: Bytes {
-        guard count > shownBytes else { return self }
-        var end = shownBytes
-        while end > shownBytes - 4, self[end] & 0xc0 == 0x80 { end -= 1 }
-        return self[0..<end]
-    }
+    fileprivate var cutForDisplay: Bytes { cut(to: shownBytes) }
 }
 
 extension Entry.Kind {
@@ -137,6 +108,7 @@ extension Entry.Kind {
         case .compaction: "COMPACTION"
         case .historyLimits: "HISTORY_LIMITS"
         case .lease: "LEASE"
+        case .mirror: "MIRROR"
         case .auth: "AUTH"
         case .settings: "SETTINGS"
         case .prefixQuota: "PREFIX_QUOTA"

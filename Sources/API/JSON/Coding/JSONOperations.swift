@@ -49,8 +49,19 @@ struct JSONRequest {
 enum OperationName: String, CaseIterable {
     case ping, get, set, strlen, delete, append, increment, keys, transact
     case deleteRange = "delete_range"
+    case putJob = "put_job"
+    case finishJobs = "finish_jobs"
+    case cancelJob = "cancel_job"
 
-    var path: String { self == .deleteRange ? "/v1/kv/delete-range" : "/v1/kv/\(rawValue)" }
+    var path: String {
+        switch self {
+        case .deleteRange: "/v1/kv/delete-range"
+        case .putJob: "/v1/queue/put"
+        case .finishJobs: "/v1/queue/finish"
+        case .cancelJob: "/v1/queue/cancel"
+        default: "/v1/kv/\(rawValue)"
+        }
+    }
 
     /// `depth` counts the enclosing transactions. The outermost has one `request_id` and one consistency for all.
     func decode(_ json: JSONText, depth: Int = 0) throws -> JSONRequest {
@@ -82,6 +93,7 @@ enum OperationName: String, CaseIterable {
         case .increment:
             let fields = try Fields(json, ["key", "by", "ttl_ms", "min", "max"] + requestID)
             return JSONRequest(operation: try fields.increment(), requestID: try fields.requestID())
+        case .putJob, .finishJobs, .cancelJob: return try decodeForQueue(json, beside: requestID)
         case .keys:
             let fields = try Fields(json, ["prefix", "start_after", "limit", "at_revision"] + consistency)
             return JSONRequest(operation: try fields.keys().at(try fields.revision()), freshness: try fields.freshness())

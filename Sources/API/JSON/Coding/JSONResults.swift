@@ -4,22 +4,6 @@ import Server
 import Wire
 
 extension OperationResult {
-    private var name: String {
-        switch self {
-        case .pong: "ping"
-        case .value: "get"
-        case .set, .put: "set"
-        case .length: "strlen"
-        case .deleted: "delete"
-        case .appended: "append"
-        case .incremented: "increment"
-        case .keys: "keys"
-        case .transaction: "transact"
-        case .range: "range"
-        case .rangeDeleted: "delete_range"
-        }
-    }
-
     /// The response to one operation. `revision` is the log entry's.
     func fields(revision: UInt64) -> JSONObject {
         switch self {
@@ -33,6 +17,7 @@ extension OperationResult {
         case .deleted(let previous): ["previous": previous, "revision": revision]
         case .appended(let length): ["length": length, "revision": revision]
         case .incremented(let sum): ["value": sum, "revision": revision]
+        case .queue(let result): result.fields + ["revision": revision]
         case .keys(let keys): ["keys": keys]
         case .transaction(let results, let succeeded):
             [
@@ -48,6 +33,7 @@ extension OperationResult {
     var heldBytes: Int {
         switch self {
         case .pong, .set, .length, .appended, .rangeDeleted, .put, .incremented: 0
+        case .queue(let result): result.size
         case .range(let page): page.entries.reduce(0) { $0 + MemoryLayout<KeyEntry>.stride + $1.key.count + $1.valueSize }
         case .value(let value, _, _, _, _), .deleted(let value): value?.size ?? 0
         case .keys(let keys): keys.reduce(0) { $0 + MemoryLayout<Bytes>.stride + $1.count }

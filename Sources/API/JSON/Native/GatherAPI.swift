@@ -13,7 +13,7 @@ enum GatherAPI {
     }
 
     private static let routes = Dictionary(
-        uniqueKeysWithValues: [OperationName.get, .set, .strlen, .append, .increment, .transact].map {
+        uniqueKeysWithValues: [OperationName.get, .set, .strlen, .append, .increment, .putJob, .transact].map {
             ($0, LoadName(Bytes(utf8: $0.path)))
         })
 
@@ -48,13 +48,15 @@ enum GatherAPI {
         }
     }
 
-    /// A write's result cannot be left out of a full response, so a transaction may only set one key.
+    /// A write's result cannot be left out of a full response, so a transaction may return no values.
     private static func hasSmallResult(_ operation: Operation) -> Bool {
         guard case .transact(let transaction) = operation else { return true }
-        guard transaction.otherwise.isEmpty, transaction.operations.count == 1 else { return false }
-        return switch transaction.operations[0] {
-        case .set, .setLeased, .put: true
-        default: false
+        guard transaction.otherwise.isEmpty, !transaction.operations.isEmpty else { return false }
+        return transaction.operations.allSatisfy { step in
+            switch step {
+            case .set, .setLeased, .put, .deleteRange, .increment, .queue: true
+            default: false
+            }
         }
     }
 

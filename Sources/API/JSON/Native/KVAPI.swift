@@ -12,6 +12,7 @@ enum KVAPI {
     private static func run(_ request: JSONRequest, _ call: Call) {
         if case .ping = request.operation { return call.respond(OperationResult.pong.fields(revision: 0)) }
         if let scan = KeyScan(request.operation) { return RangeAPI.page(call, scan, .names, request.freshness) }
+        if case .queue(let operation) = request.operation { return QueueAPI.run(call, .init(operation, requestID: request.requestID)) }
         let isWrite = !request.operation.isReadOnly
         let limit = Command.single(request.operation).isTransaction ? GatewayLimits.resultBytes(for: call.store.options) : .max
         execute(request, call) { call.respond($0, holding: $1.heldBytes, hasWritten: isWrite, limit: limit) }

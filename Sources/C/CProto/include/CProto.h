@@ -12,4 +12,5 @@
 #include "swiftwater/v1/kv.pb-c.h"
 #include "swiftwater/v1/lease.pb-c.h"
 #include "swiftwater/v1/mirror.pb-c.h"
+#include "swiftwater/v1/queue.pb-c.h"
 #include "swiftwater/v1/raft.pb-c.h"

@@ -50,10 +50,22 @@ extension Operation {
         case .put(let put):
             isGranted(.write(.key(put.key))) && (!put.wantsBefore || isGranted(.read(.key(put.key))))
                 && put.lease.map { $0 == 0 || isGranted(.writeLease($0)) } ?? true
+        case .queue(let operation): operation.allRights(isGranted)
         // etcd did not look into nested transactions (CVE-2026-33343).
         case .transact(let transaction):
             transaction.conditions.allSatisfy { isGranted(.read($0.keys)) } && transaction.operations.allSatisfy { $0.allRights(isGranted) }
                 && transaction.otherwise.allSatisfy { $0.allRights(isGranted) }
+        }
+    }
+}
+
+extension QueueOperation {
+    fileprivate func allRights(_ isGranted: (Right) -> Bool) -> Bool {
+        guard isGranted(.write(keys.range)) else { return false }
+        return switch action {
+        case .put: true
+        case .take(let take): isGranted(.read(keys.range)) && take.lease.grantedID.map { isGranted(.writeLease($0)) } ?? true
+        case .finish, .cancel, .retry: isGranted(.read(keys.range))
         }
     }
 }

@@ -42,7 +42,7 @@ extension Command {
         }
     }
 
-    public var deletesRanges: Bool { !rangesDeleted.isEmpty }
+    public var deletesRanges: Bool { !asOperation.ranges(.deletes).isEmpty }
     public var readsPast: Bool { asOperation.readsPast }
 
     public var asOperation: Operation {
@@ -72,7 +72,7 @@ extension Operation {
 
     fileprivate var needsAllowance: Bool {
         switch self {
-        case .ping, .set, .setLeased, .strlen, .increment: false
+        case .ping, .set, .setLeased, .strlen, .increment, .queue: false
         case .put(let put): put.wantsBefore
         case .deleteRange(let keys, let wantsBefore): wantsBefore || keys.only == nil
         case .transact(let inner): inner.needsAllowance

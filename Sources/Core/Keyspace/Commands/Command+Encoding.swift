@@ -23,7 +23,7 @@ import Base
 ///
 /// Version 9 is a `DeltaCommand`, which occurs only in the log.
 ///
-/// Versions 10 and 11: as versions 7 and 8, with named and kept leases, and another byte before the form. They need
+/// Versions 10 and 11: as versions 7 and 8, with named and kept leases and with queues, and another byte before the form. They need
 /// `FeatureLevel.namedLeases`.
 extension Command {
     /// What `encode` writes, unless it needs a higher one (`neededVersion`).
@@ -41,7 +41,7 @@ extension Command {
     /// What `fold` makes of a command with increments, without an allowance and with one.
     public static let countingVersion: UInt64 = 7
     static let countingAllowingVersion: UInt64 = 8
-    /// The same for a command with named or kept leases.
+    /// The same for a command with named or kept leases, or for a queue.
     public static let namingVersion: UInt64 = 10
     static let namingAllowingVersion: UInt64 = 11
 

@@ -26,15 +26,5 @@ extension Transaction {
 }
 
 extension Operation {
-    fileprivate var subject: KeyRange? {
-        switch self {
-        case .get(let key): .key(key)
-        case .keys(let prefix, _, _): .prefix(prefix)
-        case .range(let query): query.keys
-        case .deleteRange(let keys, _): keys
-        case .past(_, let operation): operation.subject
-        case .transact(let transaction): transaction.subject
-        default: key.map(KeyRange.key)
-        }
-    }
+    var subject: KeyRange? { if case .transact(let transaction) = self { transaction.subject } else { traits.keys } }
 }

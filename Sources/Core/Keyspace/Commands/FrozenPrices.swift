@@ -43,6 +43,21 @@ extension Outcome {
     public static let longResultCeiling = 64 << 20
 }
 
+extension JobTake {
+    /// The most claims of one lease, and the most retries that one Take looks at.
+    public static let mostClaims = 1 << 10
+    /// Of the jobs that one Take claims or buries, unless there is only one. gRPC libraries accept 4 MiB.
+    static let mostBytes = 2 << 20
+}
+
+extension JobFinish {
+    /// A backoff stops doubling here.
+    static let longestDoublingMs: UInt64 = 3_600_000
+    /// In a store that is this fraction over its quota, failed jobs get no delay and a shorter error, and no ID is kept.
+    static let overQuotaDivisor = 8
+    static let longestErrorOverQuota = 64
+}
+
 extension Lookups {
     /// How many one request may need, beyond one in each role for each right: a few milliseconds. The number decides what an entry
     /// does, so another value needs another feature level.
@@ -70,6 +85,7 @@ extension OperationResult {
         case .value(let value, _, _, _, _), .deleted(let value): 10 + size / Keyspace.bytesPerWork + (value?.listWork ?? 0)
         case .put(let before): 10 + size / Keyspace.bytesPerWork + (before?.value.listWork ?? 0)
         case .pong, .set, .length, .appended, .incremented: 10
+        case .queue: 10 + size / Keyspace.bytesPerWork
         case .transaction: 0
         case .range(let page): 10 + page.entries.count + page.size / Keyspace.bytesPerWork + page.listWork
         case .rangeDeleted(let page): 10 + Int(page.count) * KeyRange.workPerDeleted + page.listWork

@@ -158,6 +158,8 @@ extension KeyspaceContents {
     fileprivate mutating func applyPlainSet(_ entry: Entry, wantsResult: Bool) -> Outcome? {
         entry.data.withUnsafeBytes { bytes in
             guard let set = PlainSet(bytes, version: entry.version) else { return nil }
+            // The index of jobs must hear of its keys.
+            guard QueueKeys.hiddenFolder(in: UnsafeRawBufferPointer(rebasing: bytes[set.key])) == nil else { return nil }
             guard quotas.isEmpty || quotas.scopes(of: entry.data[set.key], at: featureLevel).isEmpty else { return nil }
             if let condition = set.condition, !Self.holds(entry.data[condition], for: map.record(for: entry.data[set.key])) { return nil }
             enter(entry)
@@ -238,7 +240,7 @@ extension KeyspaceContents {
                 let result = try apply(operation, at: 0, tellsHistory: tellsHistory, within: allowance, &changes)
                 work += result.work
                 try allowance.charge(for: result)
-                try checkGrowth(from: usedBefore, by: changes)
+                if !operation.drainsQueue { try checkGrowth(from: usedBefore, by: changes) }
                 if !changes.isEmpty { finish(changes) }
                 activity.note(operation)
                 return Outcome(revision: revision, result: wantsResult ? .single(result) : .none)
@@ -268,6 +270,8 @@ extension KeyspaceContents {
             return try self.put(put, at: number, &changes)
         case .increment(let increment):
             return try self.increment(increment, at: number, &changes)
+        case .queue(let operation):
+            return .queue(try apply(operation, at: number, &changes))
         case .delete(let key):
             guard let old = map.remove(key) else { return .deleted(previous: nil) }
             changes.append(Change(key: key, previous: old))
@@ -326,6 +330,10 @@ extension KeyspaceContents {
         changes.append(Change(key: key, previous: old, grownBy: old.map { _ in first.size }, lease: old?.lease ?? 0))
         return .appended(length: length)
     }
+}
+
+extension Operation {
+    fileprivate var drainsQueue: Bool { if case .queue(let operation) = self { operation.drains } else { false } }
 }
 
 extension OperationFailure {

@@ -64,7 +64,16 @@ extension KeyspaceContents {
         case .past(_, let inner): Condition.pastCost + tombstones(seenBy: operation) + workBesideKeys(of: inner)
         case .range(let query) where query.revision > 0:
             Self.workPerStep + workOfAnswer(to: operation) + RangeQuery.pastCost + tombstones(seenBy: operation) + changes(seenBy: query)
+        case .queue(let operation): jobCount(of: operation) * Self.workPerJob
         default: (operation.isReadOnly ? Self.workPerStep : Self.workPerWrite) + workOfAnswer(to: operation)
+        }
+    }
+
+    private func jobCount(of operation: QueueOperation) -> Int {
+        switch operation.action {
+        case .take(let take): 1 + min(Int(take.most), JobTake.mostClaims, jobs.freeCount(in: operation.keys))
+        case .finish(let finish): finish.results.count
+        case .put, .cancel, .retry: 1
         }
     }
 

@@ -105,7 +105,9 @@ extension KeyspaceContents {
 
     /// What was before the past begins.
     fileprivate mutating func load(_ change: KeyChange) {
-        if let change = put(change) { moveToLeases([change]) }
+        guard let change = put(change) else { return }
+        moveToLeases([change])
+        jobs.note([change], in: map, at: revision)
     }
 }
 

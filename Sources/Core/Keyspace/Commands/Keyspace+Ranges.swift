@@ -38,7 +38,7 @@ extension KeyspaceContents {
     }
 
     /// A new version with the same value, which is not copied: a short request could ask for that thousands of times.
-    private mutating func keep(_ old: Record, lease: UInt64) -> Change {
+    mutating func keep(_ old: Record, lease: UInt64) -> Change {
         var record = Record(
             old.holding, Lineage(created: old.created, version: old.nextVersion(by: revision + 1, history.isOn), lease: lease))
         record.holding.modified = revision + 1

@@ -81,6 +81,9 @@ extension Keyspace {
         for operations: [Operation], _ limits: Limits, place: StaticString = "", _ sizes: inout [Bytes: Int]?
     ) -> Failure? {
         for (number, operation) in operations.enumerated() {
+            if case .queue(let step) = operation, !step.isStep {
+                return Failure(.invalidArgument, "\(step.name) cannot be in a transaction")
+            }
             if let refusal = refusal(for: operation, limits, &sizes) { return refusal.at("\(place)operation \(number + 1)") }
         }
         return nil
@@ -122,6 +125,8 @@ extension Keyspace {
             return Self.refusal(of: query.keys, limits)
         case .deleteRange(let keys, _):
             return Self.refusal(of: keys, limits)
+        case .queue(let operation):
+            return operation.refusal(valueSize: limits.valueSize)
         case .put(let put):
             size = put.value?.size ?? sizes?[put.key] ?? self.size(of: put.key)
         case .set(_, let value):

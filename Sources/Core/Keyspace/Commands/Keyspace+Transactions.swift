@@ -195,6 +195,9 @@ extension KeyspaceContents {
                 let operation = course.allowance.isLimited ? try prepare(operation, &course) : operation
                 result = try apply(
                     operation, at: place ?? number, tellsHistory: course.tellsHistory, within: course.allowance, &course.changes)
+                if case .queue(.finished(let lost)) = result, let job = lost.first {
+                    throw OperationFailure(operation: place ?? number, reason: .claimLost(job))
+                }
                 try course.add(result, at: place ?? number)
             }
             course.activity.note(operation)

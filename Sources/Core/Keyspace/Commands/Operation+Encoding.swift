@@ -12,6 +12,7 @@ extension Operation {
         case .range(let query): query.content == .count ? 0 : query.keys.only == nil ? 16 : 1
         case .deleteRange(let keys, let wantsBefore): !wantsBefore ? 0 : keys.only == nil ? 16 : 1
         case .put(let put): put.wantsBefore ? 1 : 0
+        case .queue(let operation): if case .take = operation.action { 2 } else { 0 }
         }
     }
 
@@ -39,6 +40,7 @@ extension Operation {
         static let increment: UInt8 = 32
         static let setNamedLease: UInt8 = 40
         static let setKeptLease: UInt8 = 41
+        static let queue: UInt8 = 42
     }
 
     static func isPlainWrite(code: UInt8) -> Bool {
@@ -63,6 +65,7 @@ extension Operation {
         case .deleteRange(let keys, _): 2 + keys.encodedSizeBound
         case .put(let put): 34 + put.key.count + (put.value?.size ?? 0)
         case .increment(let increment): 52 + increment.key.count
+        case .queue(let operation): 1 + operation.encodedSizeBound
         }
     }
 
@@ -87,22 +90,7 @@ extension Operation {
             writer.writeCounted(key)
             value.encode(into: &writer)
         case .setLeased(let key, let value, let lease):
-            switch lease {
-            case .granted(let id):
-                writer.write(Code.setLeased)
-                writer.writeVarint(id)
-            case .own(let ttlMs):
-                writer.write(Code.setOwnLease)
-                writer.writeVarint(ttlMs)
-            case .named(let id, let ttlMs):
-                writer.write(Code.setNamedLease)
-                writer.writeVarint(id)
-                writer.writeVarint(ttlMs)
-            case .kept:
-                writer.write(Code.setKeptLease)
-                writer.write(UInt8(lease.grantedID != nil ? 1 : lease.newTTLMs != nil ? 2 : 0))
-                if let number = lease.grantedID ?? lease.newTTLMs { writer.writeVarint(number) }
-            }
+            Self.encode(lease, into: &writer)
             writer.writeCounted(key)
             value.encode(into: &writer)
         case .strlen(let key):
@@ -144,6 +132,29 @@ extension Operation {
         case .increment(let increment):
             writer.write(Code.increment)
             increment.encode(into: &writer)
+        case .queue(let operation):
+            writer.write(Code.queue)
+            operation.encode(into: &writer)
+        }
+    }
+
+    /// The code of a set with this lease, and the lease's fields.
+    private static func encode(_ lease: KeyLease, into writer: inout ByteWriter) {
+        switch lease {
+        case .granted(let id):
+            writer.write(Code.setLeased)
+            writer.writeVarint(id)
+        case .own(let ttlMs):
+            writer.write(Code.setOwnLease)
+            writer.writeVarint(ttlMs)
+        case .named(let id, let ttlMs):
+            writer.write(Code.setNamedLease)
+            writer.writeVarint(id)
+            writer.writeVarint(ttlMs)
+        case .kept:
+            writer.write(Code.setKeptLease)
+            writer.write(UInt8(lease.grantedID != nil ? 1 : lease.newTTLMs != nil ? 2 : 0))
+            if let number = lease.grantedID ?? lease.newTTLMs { writer.writeVarint(number) }
         }
     }
 
@@ -200,6 +211,8 @@ extension Operation {
             self = .put(try KeyPut(from: &fields))
         case Code.increment where fields.level >= .counters:
             self = .increment(try KeyIncrement(from: &fields))
+        case Code.queue where fields.level >= .queues:
+            self = .queue(try QueueOperation(from: &fields))
         case let code:
             throw .unknownOperation(code)
         }

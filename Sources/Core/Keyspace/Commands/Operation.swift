@@ -26,6 +26,38 @@ public enum Operation: Hashable, Sendable {
     case deleteRange(KeyRange, wantsBefore: Bool = false)
     indirect case put(KeyPut)
     indirect case increment(KeyIncrement)
+    indirect case queue(QueueOperation)
+
+    /// What an operation does, whatever the state.
+    struct Traits {
+        enum Effect { case reads, puts, deletes, editsQueue, nests }
+
+        let effect: Effect
+        /// Nil for a ping, and for a transaction, whose steps have their own.
+        let keys: KeyRange?
+        /// From this feature level on it may be in the log, as far as the first byte of its command tells.
+        var level = FeatureLevel.first
+    }
+
+    @inline(__always)
+    var traits: Traits {
+        switch self {
+        case .ping: Traits(effect: .reads, keys: nil)
+        case .get(let key), .strlen(let key): Traits(effect: .reads, keys: .key(key))
+        case .keys(let prefix, _, _): Traits(effect: .reads, keys: .prefix(prefix))
+        case .past(_, let operation): Traits(effect: .reads, keys: operation.subject)
+        case .range(let query): Traits(effect: .reads, keys: query.keys, level: .ranges)
+        case .set(let key, _), .append(let key, _), .appendItem(let key, _): Traits(effect: .puts, keys: .key(key))
+        case .setLeased(let key, _, .granted), .setLeased(let key, _, .own): Traits(effect: .puts, keys: .key(key), level: .leases)
+        case .setLeased(let key, _, _): Traits(effect: .puts, keys: .key(key), level: .namedLeases)
+        case .put(let put): Traits(effect: .puts, keys: .key(put.key), level: .ranges)
+        case .increment(let increment): Traits(effect: .puts, keys: .key(increment.key), level: .counters)
+        case .delete(let key): Traits(effect: .deletes, keys: .key(key))
+        case .deleteRange(let keys, _): Traits(effect: .deletes, keys: keys, level: .ranges)
+        case .queue(let operation): Traits(effect: .editsQueue, keys: operation.keys.range, level: .queues)
+        case .transact: Traits(effect: .nests, keys: nil)
+        }
+    }
 
     /// The same as of `revision`; 0: as of now.
     public func at(_ revision: UInt64) -> Operation { revision == 0 ? self : .past(revision, self) }
@@ -45,24 +77,11 @@ public enum Operation: Hashable, Sendable {
 
     /// Whether it leaves every key as it was, whatever the state.
     public var isReadOnly: Bool {
-        switch self {
-        case .ping, .get, .strlen, .keys, .past, .range: true
-        case .set, .setLeased, .delete, .append, .appendItem, .deleteRange, .put, .increment: false
-        case .transact(let transaction): transaction.isReadOnly
-        }
+        if case .transact(let transaction) = self { transaction.isReadOnly } else { traits.effect == .reads }
     }
 
-    /// From which feature level on it may stand in the log, as far as the first byte of its command tells.
-    public var neededLevel: FeatureLevel {
-        switch self {
-        case .range, .deleteRange, .put: .ranges
-        case .setLeased(_, _, .granted), .setLeased(_, _, .own): .leases
-        case .setLeased: .namedLeases
-        case .increment: .counters
-        case .transact(let transaction): transaction.neededLevel
-        default: .first
-        }
-    }
+    /// See `Traits.level`.
+    public var neededLevel: FeatureLevel { if case .transact(let transaction) = self { transaction.neededLevel } else { traits.level } }
 
     /// Every key that it may append to.
     var keysAppendedTo: [Bytes] {
@@ -89,13 +108,11 @@ public enum Operation: Hashable, Sendable {
         return isReadOnly ? [] : key.map { [$0] } ?? []
     }
 
-    /// Ranges of which it may delete every key.
-    var rangesDeleted: [KeyRange] {
-        switch self {
-        case .deleteRange(let keys, _): [keys]
-        case .transact(let transaction): transaction.rangesDeleted
-        default: []
-        }
+    /// The ranges on which it may have an effect.
+    func ranges(_ effect: Traits.Effect) -> [KeyRange] {
+        if case .transact(let transaction) = self { return (transaction.operations + transaction.otherwise).flatMap { $0.ranges(effect) } }
+        if case .delete = self { return [] }
+        return traits.effect == effect ? traits.keys.map { [$0] } ?? [] : []
     }
 
     /// The IDs under which it may grant leases.
@@ -108,19 +125,7 @@ public enum Operation: Hashable, Sendable {
     }
 
     /// The key it is about; nil for `ping`, `keys`, `transact`, and for several keys.
-    public var key: Bytes? {
-        switch self {
-        case .ping, .keys, .transact: nil
-        case .past(_, let operation): operation.key
-        case .range(let query): query.keys.only
-        case .deleteRange(let keys, _): keys.only
-        case .put(let put): put.key
-        case .increment(let increment): increment.key
-        case .get(let key), .set(let key, _), .setLeased(let key, _, _), .strlen(let key), .delete(let key), .append(let key, _),
-            .appendItem(let key, _):
-            key
-        }
-    }
+    public var key: Bytes? { traits.keys?.only }
 }
 
 /// The answer to one operation, case by case as in `Operation`. The revision of a write is its `Outcome`'s.
@@ -145,6 +150,7 @@ public enum OperationResult: Hashable, Sendable {
     indirect case put(before: KeyEntry?)
     /// The sum.
     case incremented(Int64)
+    indirect case queue(QueueResult)
 
     /// What it counts towards `Outcome.resultCeiling`, in bytes.
     var size: Int {
@@ -155,6 +161,7 @@ public enum OperationResult: Hashable, Sendable {
         case .transaction(let results, _): results.reduce(16) { $0 + $1.size }
         case .range(let page), .rangeDeleted(let page): page.size
         case .put(let before): 16 + (before?.size ?? 0)
+        case .queue(let result): result.size
         }
     }
 }
@@ -191,7 +198,7 @@ public enum Command: Hashable, Sendable {
         }
     }
 
-    /// The keys that it may write, whatever the state; `rangesDeleted` are beside them.
+    /// The keys that it may write, whatever the state, beside `Operation.ranges`.
     var keysWritten: [Bytes] {
         switch self {
         case .single(let operation): operation.keysWritten
@@ -213,13 +220,6 @@ public enum Command: Hashable, Sendable {
         switch all.first {
         case .delete, .deleteRange: return all.allSatisfy { $0 == all[0] } ? all[0].key : nil
         default: return nil
-        }
-    }
-
-    var rangesDeleted: [KeyRange] {
-        switch self {
-        case .single(let operation): operation.rangesDeleted
-        case .transaction(let transaction): transaction.rangesDeleted
         }
     }
 }

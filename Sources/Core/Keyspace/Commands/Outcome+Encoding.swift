@@ -107,6 +107,7 @@ extension OperationResult {
         static let rangeDeleted: UInt8 = 25
         static let put: UInt8 = 26
         static let incremented: UInt8 = 32
+        static let queue: UInt8 = 42
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -153,6 +154,9 @@ extension OperationResult {
         case .incremented(let sum):
             writer.write(Code.incremented)
             writer.writeSigned(sum)
+        case .queue(let result):
+            writer.write(Code.queue)
+            result.encode(into: &writer)
         }
     }
 
@@ -190,6 +194,8 @@ extension OperationResult {
             self = .put(before: try fields.byte() == 0 ? nil : KeyEntry(from: &fields))
         case Code.incremented:
             self = .incremented(try fields.signedNumber())
+        case Code.queue:
+            self = .queue(try QueueResult(from: &fields))
         case let code:
             throw .unknownOperation(code)
         }
@@ -218,6 +224,7 @@ extension OperationFailure {
         static let tooManyQuotas: UInt8 = 37
         static let notCounter: UInt8 = 38
         static let counterOutOfBounds: UInt8 = 39
+        static let claimLost: UInt8 = 40
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -264,6 +271,9 @@ extension OperationFailure {
         case .counterOutOfBounds(let key):
             writer.write(Code.counterOutOfBounds)
             writer.writeCounted(key)
+        case .claimLost(let job):
+            writer.write(Code.claimLost)
+            writer.writeCounted(job)
         case .noSpace:
             writer.write(Code.noSpace)
         case .overPrefixQuota(let excess):
@@ -321,6 +331,8 @@ extension OperationFailure {
             reason = .notCounter(try fields.counted())
         case Code.counterOutOfBounds:
             reason = .counterOutOfBounds(try fields.counted())
+        case Code.claimLost:
+            reason = .claimLost(try fields.counted())
         case Code.noSpace:
             reason = .noSpace
         case Code.overPrefixQuota:

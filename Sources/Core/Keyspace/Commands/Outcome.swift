@@ -54,6 +54,10 @@ extension OperationResult {
         case .deleted(let previous): previous != nil
         case .rangeDeleted(let page): page.count > 0
         case .transaction(let results, _): results.contains(where: \.changesKeys)
+        case .queue(.put(_, let isDuplicate)): !isDuplicate
+        case .queue(.cancelled(let wasFound)), .queue(.retried(let wasFound)): wasFound
+        // Their results do not tell.
+        case .queue(.taken), .queue(.finished): true
         case .pong, .value, .length, .keys, .range: false
         }
     }
@@ -65,6 +69,7 @@ extension OperationResult {
         case .transaction(let results, _): results.contains(where: \.hasValues)
         case .range(let page), .rangeDeleted(let page): !page.entries.isEmpty
         case .put(let before): before != nil
+        case .queue(let result): if case .taken = result { true } else { false }
         }
     }
 }
@@ -112,6 +117,8 @@ public struct OperationFailure: Error, Hashable, Sendable {
         case keyMissing(Bytes)
         /// An increment found a value that is no 64-bit integer, or its sum is out of bounds.
         case notCounter(Bytes), counterOutOfBounds(Bytes)
+        /// A transaction was to finish this job, which was cancelled or whose claim has ended.
+        case claimLost(Bytes)
         /// There is no such lease (any more).
         case leaseUnknown(UInt64)
         /// A lease was to be granted under an id that another one has.
@@ -187,6 +194,9 @@ public struct OperationFailure: Error, Hashable, Sendable {
         case .counterOutOfBounds(let key):
             return Failure(
                 .failedPrecondition, "\(place)counter \(key.brief) would be out of bounds\(nothing)", reason: .counterOutOfBounds)
+        case .claimLost(let job):
+            return Failure(
+                .failedPrecondition, "\(place)job \(job.brief) was cancelled, or its claim has ended\(nothing)", reason: .claimLost)
         case .leaseUnknown(let id):
             return Failure(.notFound, "\(place)lease \(id) not found or expired: grant a new one\(nothing)")
         case .leaseExists(let id):

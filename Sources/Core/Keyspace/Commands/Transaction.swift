@@ -63,7 +63,6 @@ public struct Transaction: Hashable, Sendable {
 
     /// Every key that either branch may write, in the order of the operations; one that is written twice stands there twice.
     var keysWritten: [Bytes] { steps.flatMap(\.keysWritten) }
-    var rangesDeleted: [KeyRange] { steps.flatMap(\.rangesDeleted) }
 }
 
 extension Transaction: ExpressibleByArrayLiteral {

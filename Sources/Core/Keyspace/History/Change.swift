@@ -11,6 +11,8 @@ struct Change {
     var lease: UInt64 = 0
     /// That lease is new, and the key's own.
     var ttlMs: UInt64?
+    /// That lease records its end. A lock's does not, since its holder renews it at once.
+    var recordsEnd = false
     /// Where the new record was put.
     var route: OrderedMap.Route?
     /// When set, this stands for many deletions, and the other fields mean nothing.

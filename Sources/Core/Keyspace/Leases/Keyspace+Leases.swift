@@ -10,6 +10,11 @@ extension Keyspace {
     /// Nil when there is no such lease; 0 when it has ended and an entry is needed for what is left of its keys.
     public func timeToLive(of lease: UInt64) -> UInt64? { contents.leases.terms(of: lease).map { $0.isOver ? 0 : $0.ttlMs } }
 
+    /// When a lease that was never renewed ends, in the log's time. Nil if it has no recorded end.
+    public func endMs(ofLease id: UInt64) -> UInt64? {
+        contents.leases.endCount == 0 ? nil : contents.leases.terms(of: id).flatMap { $0.endMs == 0 ? nil : $0.endMs }
+    }
+
     public func entry(of key: Bytes) -> KeyEntry? { contents.map.record(for: key).map(KeyEntry.init) }
 
     public func isLeased(_ key: Bytes) -> Bool { contents.map.record(for: key)?.lease ?? 0 != 0 }
@@ -87,6 +92,7 @@ extension KeyspaceContents {
         }
         var change = try set(key, value, lease: id, at: number)
         change.ttlMs = lease?.newTTLMs
+        if case .own = lease { change.recordsEnd = featureLevel >= .leaseEnds }
         return change
     }
 
@@ -170,8 +176,10 @@ extension KeyspaceContents {
                 if featureLevel >= .boundedPast { if left.last != old { left.append(old) } } else { leases.removeIfUnused(old) }
             }
             guard change.lease != 0 else { return }
-            if let ttlMs = change.ttlMs { leases.set(change.lease, LeaseTable.Terms(ttlMs: ttlMs, isOwn: true)) }
-            leases.attach(change.key, to: change.lease)
+            if let ttlMs = change.ttlMs {
+                leases.set(change.lease, LeaseTable.Terms(ttlMs: ttlMs, isOwn: true, endMs: change.recordsEnd ? timeMs + ttlMs : 0))
+            }
+            leases.attach(change.key, to: change.lease, at: revision)
         }
         for id in left { leases.removeIfUnused(id) }
     }

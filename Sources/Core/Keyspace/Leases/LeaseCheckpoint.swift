@@ -11,7 +11,7 @@ public struct LeaseCheckpoint: Sendable, Equatable {
     public var elapsedMs: UInt64 = 0
     /// These get a checkpoint, with their `leftMs`.
     public var silent: [Lease] = []
-    /// These lose theirs.
+    /// These lose theirs, and their recorded ends.
     public var renewed: [UInt64] = []
 
     public init() {}
@@ -69,7 +69,10 @@ extension KeyspaceContents {
         if checkpoint.clearsAll { leases.checkpoints = LeaseCheckpoints() }
         leases.checkpoints.advance(by: checkpoint.elapsedMs)
         for lease in checkpoint.silent where leases.isAlive(lease.id) { leases.checkpoints.set(lease.id, leftMs: lease.leftMs) }
-        for id in checkpoint.renewed { leases.checkpoints.remove(id) }
+        for id in checkpoint.renewed {
+            leases.checkpoints.remove(id)
+            leases.eraseEnd(of: id)
+        }
         work += 10 * (checkpoint.silent.count + checkpoint.renewed.count)
         return Outcome(revision: revision, result: .none)
     }

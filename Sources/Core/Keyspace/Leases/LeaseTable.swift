@@ -11,15 +11,19 @@ struct LeaseTable: Sendable {
         var isOver = false
         /// It came from an etcd where its holder may still renew it, and does not expire here until it is released.
         var isHeld = false
+        /// When it ends, in the log's time, until its first renewal; 0 otherwise.
+        var endMs: UInt64 = 0
     }
 
     /// By id, big-endian; `Terms` says what stands in a record.
     private(set) var map = OrderedMap()
-    /// Id and key, without a value.
+    /// Id and key, without a value. `modified` is not before the revision that attached the key.
     private(set) var attached = OrderedMap()
     var checkpoints = LeaseCheckpoints()
     /// Of all that is in `map`.
     private(set) var digest: UInt64 = 0
+    /// Of the leases that have an `endMs`.
+    private(set) var endCount = 0
     /// Leases that the last entry has made or ended: for the leader, who watches their time. No part of the state.
     private(set) var touched: [UInt64] = []
     /// How many ids the last entry has chosen.
@@ -48,24 +52,39 @@ struct LeaseTable: Sendable {
     }
 
     mutating func set(_ id: UInt64, _ terms: Terms) {
-        let old = map.update(Self.key(id)) { _ in terms.record(id) }
-        if let old { digest ^= Terms(old).digest(id) }
-        digest ^= terms.digest(id)
+        store(terms, of: id)
         checkpoints.remove(id)
         touched.append(id)
+    }
+
+    /// The leader has renewed the lease already, and may have begun to end it since. So it does not count as touched.
+    mutating func eraseEnd(of id: UInt64) {
+        guard endCount > 0, var terms = terms(of: id), terms.endMs != 0 else { return }
+        terms.endMs = 0
+        store(terms, of: id)
     }
 
     /// Its keys are gone already.
     mutating func remove(_ id: UInt64) {
         guard let old = map.remove(Self.key(id)) else { return }
-        digest ^= Terms(old).digest(id)
+        tally(Terms(old), of: id, as: -1)
         checkpoints.remove(id)
         touched.append(id)
     }
 
-    mutating func attach(_ key: Bytes, to id: UInt64) {
+    private mutating func store(_ terms: Terms, of id: UInt64) {
+        if let old = map.update(Self.key(id), { _ in terms.record(id) }) { tally(Terms(old), of: id, as: -1) }
+        tally(terms, of: id, as: 1)
+    }
+
+    private mutating func tally(_ terms: Terms, of id: UInt64, as change: Int) {
+        digest ^= terms.digest(id)
+        if terms.endMs != 0 { endCount += change }
+    }
+
+    mutating func attach(_ key: Bytes, to id: UInt64, at revision: UInt64) {
         let place = Self.key(id, key)
-        attached.update(place) { _ in Record(Holding(cell: place, keyLength: place.count, modified: 0), .new(0)) }
+        attached.update(place) { _ in Record(Holding(cell: place, keyLength: place.count, modified: revision), .new(0)) }
     }
 
     /// Forgets a key of a lease. The lease stays.
@@ -124,12 +143,15 @@ struct LeaseTable: Sendable {
 }
 
 extension LeaseTable.Terms {
-    /// `created` is the time to live, `version` the flags.
-    fileprivate init(_ record: Record) { self.init(ttlMs: record.created, flags: record.version) }
+    /// `created` is the time to live, `version` the flags, and `modified` the end.
+    fileprivate init(_ record: Record) {
+        self.init(ttlMs: record.created, flags: record.version)
+        endMs = record.modified
+    }
 
     fileprivate func record(_ id: UInt64) -> Record {
         let key = withUnsafeBytes(of: id.bigEndian) { Bytes(copying: $0) }
-        return Record(Holding(cell: key, keyLength: key.count, modified: 0), Lineage(created: ttlMs, version: flags))
+        return Record(Holding(cell: key, keyLength: key.count, modified: endMs), Lineage(created: ttlMs, version: flags))
     }
 
     init(ttlMs: UInt64, flags: UInt64) {
@@ -141,6 +163,7 @@ extension LeaseTable.Terms {
     func digest(_ id: UInt64) -> UInt64 {
         var digest: UInt64 = 0
         for number in [id, ttlMs, flags] { digest.fold(number) }
+        if endMs != 0 { digest.fold(endMs) }
         return digest
     }
 }
@@ -150,19 +173,24 @@ extension LeaseTable {
     static let mostEncodedBytes = 30
     /// Among the flags. What is left of the lease follows them.
     private static let hasCheckpoint: UInt64 = 8
+    /// Among the flags. The end follows them, behind what is left.
+    private static let hasEnd: UInt64 = 16
 
     func encode(_ id: UInt64, _ terms: Terms, into writer: inout ByteWriter) {
         let leftMs = checkpoints.leftMs(of: id)
-        for number in [id, terms.ttlMs, terms.flags | (leftMs == nil ? 0 : Self.hasCheckpoint)] { writer.writeVarint(number) }
+        let flags = terms.flags | (leftMs == nil ? 0 : Self.hasCheckpoint) | (terms.endMs == 0 ? 0 : Self.hasEnd)
+        for number in [id, terms.ttlMs, flags] { writer.writeVarint(number) }
         if let leftMs { writer.writeVarint(leftMs) }
+        if terms.endMs != 0 { writer.writeVarint(terms.endMs) }
     }
 
     mutating func restore(from fields: inout FieldReader) throws(Command.Failure) {
         let at = fields.offset
         let (id, ttlMs, flags) = (try fields.number(), try fields.timeToLive(in: Lease.etcdTimesToLive), try fields.number())
-        guard id != 0, terms(of: id) == nil, flags < 16 else { throw .tooLong(at: at) }
-        set(id, Terms(ttlMs: ttlMs, flags: flags))
+        guard id != 0, terms(of: id) == nil, flags < 2 * Self.hasEnd else { throw .tooLong(at: at) }
         if flags & Self.hasCheckpoint != 0 { checkpoints.set(id, leftMs: try fields.timeToLive(in: 0...Lease.etcdTimesToLive.upperBound)) }
-        touched = []
+        var terms = Terms(ttlMs: ttlMs, flags: flags)
+        if flags & Self.hasEnd != 0 { terms.endMs = try fields.number() }
+        store(terms, of: id)
     }
 }

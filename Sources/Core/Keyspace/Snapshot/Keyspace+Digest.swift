@@ -47,6 +47,11 @@ extension Keyspace {
         var changed = contents.leases.digest
         let outcome = try applyNext(entry, wantsResult: wantsResult)
         changed ^= contents.leases.digest
+        // Only the result tells which keys a queue has gained.
+        let mayEditQueue = entry.kind == .command && entry.version >= Command.namingVersion
+        for key in mayEditQueue ? keysWritten(by: entry) : [] where !digestedChanges.contains(where: { $0.key == key }) {
+            digestedChanges.append(DigestedChange(key: key, before: 0, leaseBefore: 0))
+        }
         for place in digestedChanges.indices {
             let record = contents.map.record(for: digestedChanges[place].key)
             (digestedChanges[place].now, digestedChanges[place].lease) = (record?.digest ?? 0, record?.lease ?? 0)
@@ -64,7 +69,9 @@ extension Keyspace {
             case .command:
                 let command = try Command(decoding: entry.data, version: entry.version)
                 var keys = command.keysWritten
-                for range in command.rangesDeleted { contents.map.forEach(in: range) { keys.append($0.key) } }
+                for range in command.asOperation.ranges(.deletes) + command.asOperation.ranges(.editsQueue) {
+                    contents.map.forEach(in: range) { keys.append($0.key) }
+                }
                 return keys
             case .lease:
                 return try LeaseChange(decoding: entry.data, version: entry.version).ended.flatMap {

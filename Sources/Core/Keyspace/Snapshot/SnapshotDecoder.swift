@@ -27,6 +27,7 @@ public struct SnapshotDecoder: ~Copyable {
     /// Users and roles come before the keys.
     public private(set) var auth = AuthTable()
     private var leases = LeaseTable()
+    private var jobs = JobIndex.Builder()
     private var history = History()
     private var lastKey: Bytes?
     /// How many keys were taken in.
@@ -69,6 +70,7 @@ public struct SnapshotDecoder: ~Copyable {
         keyspace.contents.history = history
         keyspace.contents.auth = auth
         keyspace.contents.leases = leases
+        keyspace.contents.jobs = jobs.index
         keyspace.contents.revision = head.revision
         keyspace.contents.appliedIndex = head.index
         keyspace.contents.timeMs = head.timeMs
@@ -177,7 +179,8 @@ public struct SnapshotDecoder: ~Copyable {
         if let lastKey, key <= lastKey { throw .tooLong(at: at) }
         guard record.created <= record.modified, record.modified <= revision, record.version > 0 else { throw .tooLong(at: at) }
         // The lease may be missing: below `FeatureLevel.boundedPast`, a transaction that moved a key's own lease ended it.
-        if builds, record.lease != 0 { leases.attach(key, to: record.lease) }
+        if builds, record.lease != 0 { leases.attach(key, to: record.lease, at: record.modified) }
+        if builds { jobs.append(record, at: revision) }
         keyCount += 1
         lastKey = key
         if builds { builder.append(record) }

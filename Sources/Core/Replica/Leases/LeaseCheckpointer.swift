@@ -1,4 +1,4 @@
-import Base
+@_spi(Sabotage) import Base
 import Consensus
 import Keyspace
 import Storage
@@ -32,13 +32,18 @@ struct LeaseCheckpointer: ~Copyable {
 
     private var tickAt: Instant { countedThrough + LeaseSurvey.pause(afterTenure: countedThrough - start) }
 
-    /// Returns whether the renewal may be acknowledged. If not, it will be once the lease's checkpoint is cleared.
+    /// Returns whether the renewal may be acknowledged. If not, it will be once the lease's checkpoint or end is cleared.
     mutating func allowsRenewal(of id: UInt64, _ core: borrowing ReplicaCore) -> Bool {
         let isUnderWay = core.keyspace.appliedIndex < latest.index && latest.silent.contains { $0.id == id }
-        guard isUnderWay || core.keyspace.checkpoint(ofLease: id) != nil else { return true }
+        guard isUnderWay || Self.isLogged(id, core) else { return true }
         // A renewal that finds no place asks again.
         if renewed.count < LeaseCheckpoint.most, !renewed.contains(id) { renewed.append(id) }
         return false
+    }
+
+    /// Whether the log tells a new leader to end the lease before its time to live is over.
+    private static func isLogged(_ id: UInt64, _ core: borrowing ReplicaCore) -> Bool {
+        core.keyspace.checkpoint(ofLease: id) != nil || core.limits.sabotage != .renewalKeepsEnd && core.keyspace.endMs(ofLease: id) != nil
     }
 
     /// The log has long taken no entry.
@@ -56,7 +61,7 @@ struct LeaseCheckpointer: ~Copyable {
             checkpoint.silent.removeAll { granted?.contains($0.id) ?? true }
         }
         checkpoint.clearsAll = clearsAll
-        checkpoint.renewed = exchange(&renewed, with: []).filter { core.keyspace.checkpoint(ofLease: $0) != nil }
+        checkpoint.renewed = exchange(&renewed, with: []).filter { Self.isLogged($0, core) }
         guard checkpoint != LeaseCheckpoint() || core.keyspace.hasLeaseCheckpoints && core.now >= tickAt else { return hints }
         checkpoint.elapsedMs = (core.now - countedThrough).nanoseconds / 1_000_000
         proposed = (core.input.proposals.count, checkpoint.silent)

@@ -5,7 +5,7 @@ import Keyspace
 
 /// When clients' leases end: known to the leader alone. A lease lives for its time to live from when it was last kept
 /// alive, or from when this leader had first applied an entry of its term, whichever is later: a former leader may have kept it alive
-/// without a word to anybody. Only a checkpoint in the log says that none has.
+/// without a word to anybody. Only a checkpoint or a recorded end in the log says that none has.
 ///
 /// Leases are spread over many small tables: a large one that grows would stop the loop for as long as it takes to copy a million.
 struct LeaseDeadlines: Sendable {
@@ -28,6 +28,10 @@ struct LeaseDeadlines: Sendable {
     private let start: Instant
     /// The least that is left of a lease with a checkpoint, for its holder to find this leader. Nil: checkpoints do not count.
     private let grace: Interval?
+    /// The log's time at `start`, or earlier. It never runs faster than real time, so a recorded end is never reached early.
+    private let startMs: UInt64
+    /// As `grace`, for a lease with a recorded end.
+    private let endGrace: Interval
     private var shards: [Shard] = []
     /// Those that have ended and still have keys: they wait for their turn behind all others, so that nobody's lock is held by a lease
     /// with a million keys.
@@ -51,7 +55,9 @@ struct LeaseDeadlines: Sendable {
     private static let filledPerTurn = 1_500
     private static let lookedAtPerTurn = 10_000
 
-    init(term: Term = 0, start: Instant = .zero, grace: Interval? = nil) {
+    init(term: Term = 0, start: Instant = .zero, grace: Interval? = nil, startMs: UInt64 = 0, endGrace: Interval = .zero) {
+        self.startMs = startMs
+        self.endGrace = endGrace
         self.grace = grace
         self.term = term
         self.start = start
@@ -107,7 +113,10 @@ struct LeaseDeadlines: Sendable {
             let isKnown = !shards.isEmpty && shards[place(of: id)].deadlines[id] != nil
             if !isKnown {
                 let logged = grace.flatMap { least in keyspace.checkpoint(ofLease: id).map { max($0, least) } }
-                set(id, start + min(.milliseconds(timeToLive), logged ?? .milliseconds(timeToLive)))
+                // The log's time counts whole milliseconds, so one is added.
+                let recorded = keyspace.endMs(ofLease: id).map { max(.milliseconds($0 - min($0, startMs)) + .milliseconds(1), endGrace) }
+                let whole = Interval.milliseconds(timeToLive)
+                set(id, start + min(whole, logged ?? whole, recorded ?? whole))
             }
             return left > 0
         }

@@ -44,13 +44,14 @@ struct LeaseKeeper: ~Copyable {
         deadlines.fill(core.keyspace)
     }
 
-    /// After an outage every lease starts afresh, since its holder could not renew it.
+    /// After an outage every lease without a recorded end starts afresh, since its holder could not renew it.
     private mutating func begin(_ core: borrowing ReplicaCore) {
         let (timeout, sabotage) = (core.raft.parameters.electionTimeout.upperBound, core.limits.sabotage)
         let followsOutage = servedAt.map { core.now - $0 > timeout * 3 } ?? true || sabotage == .checkpointIgnored
         if followsOutage { hints = [] }
         deadlines = LeaseDeadlines(
-            term: core.raft.term, start: sabotage == .leaseTimeNotRenewed ? .zero : core.now, grace: followsOutage ? nil : timeout)
+            term: core.raft.term, start: sabotage == .leaseTimeNotRenewed ? .zero : core.now, grace: followsOutage ? nil : timeout,
+            startMs: core.keyspace.logTimeMs, endGrace: timeout)
         checkpointer = LeaseCheckpointer(
             start: core.now, survey: emptyTerm == core.raft.term ? LeaseSurvey() : LeaseSurvey(start: core.now, hints: hints),
             clearsAll: followsOutage && core.keyspace.hasLeaseCheckpoints)

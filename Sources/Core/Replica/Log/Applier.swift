@@ -1,6 +1,6 @@
 @_spi(Sabotage) import Base
 import Consensus
-import Keyspace
+@_spi(Sabotage) import Keyspace
 
 /// Committed entries enter the keyspace (dissertation 3.5), in slices, so that a long backlog after a restart does not
 /// keep heartbeats waiting.
@@ -111,6 +111,7 @@ struct Applier: ~Copyable {
             effects.longEntry = longEntry
             return nil
         }
+        if let sabotage = core.limits.sabotage { core.keyspace.plant(sabotage) }
         do {
             if core.limits.sabotage == .quotaOnlyBeforeLog, entry.kind == .command {
                 return try core.keyspace.applyWithoutQuotas(entry, wantsResult: wantsResult)

@@ -3,7 +3,7 @@ import Consensus
 import Keyspace
 import Storage
 
-/// The log's time moves with its entries. While a session waits for its end a leader writes a no-op now and then though nobody asks
+/// The log's time moves with its entries. While a session or a lease waits for its end, a leader writes a no-op now and then though nobody asks
 /// for anything; otherwise an idle cluster writes nothing.
 struct LogTicker: ~Copyable {
     private var ticksAt = Instant.zero

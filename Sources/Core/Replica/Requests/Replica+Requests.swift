@@ -68,19 +68,7 @@ extension Replica {
             guard core.now >= writes.writableAt(core), core.keyspace.appliedIndex > 0 else {
                 return forwarder.retry(request, until: expiry, core)
             }
-            let failure: Failure =
-                switch level {
-                case .history: .needsUpgrade
-                case .leases: .leasesUnknown
-                case .users: .usersUnknown
-                case .quotas: .needsFinalizing("this request")
-                case .prefixQuotas: .needsFinalizing("a quota for a prefix")
-                case .prefixRates: .needsFinalizing("this request")
-                case .counters: .needsFinalizing("increment")
-                case .namedLeases: .needsFinalizing("this request")
-                default: .rangesUnknown
-                }
-            return core.answer(request.id, size: request.size, .failed(failure), into: &effects)
+            return core.answer(request.id, size: request.size, .failed(.unsupported(below: level)), into: &effects)
         }
         if core.raft.role == .leader {
             guard writes.authorize(request, proposal, expiry, hasWaited: hasWaited, &forwarder, &core, into: &effects) else { return }

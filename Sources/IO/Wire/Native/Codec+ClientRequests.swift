@@ -82,6 +82,7 @@ extension Wire.Codec {
         case .put(let put):
             element.pointee.request_case = SWIFTWATER__V1__OPERATION__REQUEST_SET
             element.pointee.set = setRequest(put, requestID)
+        case .queue(let operation): return self.element(Wire.QueueRequest(operation, requestID: requestID))
         }
         return element
     }
@@ -182,7 +183,7 @@ extension Wire.Codec {
         return request
     }
 
-    private func build(_ requestID: Wire.RequestID?) -> UnsafeMutablePointer<Swiftwater__V1__RequestId>? {
+    func build(_ requestID: Wire.RequestID?) -> UnsafeMutablePointer<Swiftwater__V1__RequestId>? {
         guard let requestID else { return nil }
         let message = arena.make(swiftwater__v1__request_id__init)
         message.pointee.session_id = requestID.sessionID
@@ -208,6 +209,7 @@ extension Wire.Path {
         case .delete: kvDelete
         case .append, .appendItem: kvAppend
         case .increment: kvIncrement
+        case .queue(let operation): path(of: operation.action)
         case .keys: kvKeys
         // There is no other call for a `deleteRange`.
         case .transact, .deleteRange: kvTransact

@@ -51,6 +51,8 @@ extension Wire.Codec {
             try unpack(swiftwater__v1__increment_response__unpack, "IncrementResponse", span) { response in
                 Outcome(revision: response.revision, result: .single(.incremented(response.value)))
             }
+        case .queue(let operation):
+            try decodeResponse(toQueue: operation.action, span)
         case .keys:
             try decodeKeys(span)
         case .transact, .deleteRange:
@@ -86,7 +88,7 @@ extension Wire.Codec {
             try unpack(swiftwater__v1__keys_response__unpack, "KeysResponse", span) { $0.header?.pointee.value }
         case .past(_, let operation):
             try decodeHeader(ofResponseTo: operation, span)
-        case .ping, .set, .setLeased, .delete, .append, .appendItem, .transact, .range, .deleteRange, .put, .increment:
+        default:
             nil
         }
     }
@@ -172,6 +174,9 @@ extension Swiftwater__V1__OperationResult {
             case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_TRANSACT: try transact.pointee.result
             case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_RANGE: try range.pointee.result
             case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_DELETE_RANGE: try delete_range.pointee.result
+            case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_PUT_JOB: .queue(put_job.pointee.result)
+            case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_FINISH_JOBS: .queue(finish_jobs.pointee.result)
+            case SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_CANCEL_JOB: .queue(cancel_job.pointee.result)
             default: throw .missing("response")
             }
         }

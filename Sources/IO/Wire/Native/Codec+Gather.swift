@@ -13,6 +13,7 @@ extension Wire {
         case append = 6
         case transact = 8
         case increment = 11
+        case putJob = 12
 
         public var path: String {
             switch self {
@@ -22,6 +23,7 @@ extension Wire {
             case .append: Path.kvAppend
             case .transact: Path.kvTransact
             case .increment: Path.kvIncrement
+            case .putJob: Path.queuePut
             }
         }
     }
@@ -51,14 +53,29 @@ extension Wire {
 
         /// A write's result cannot be left out of a full response, so it must be small. A malformed request is its handler's to refuse.
         fileprivate var hasSmallResult: Bool {
-            let withPreviousField = 7
             guard method == .set || method == .transact, let fields = try? ProtoFields(decoding: message) else { return true }
-            guard method == .transact else { return !fields.flag(withPreviousField) }
-            let otherwiseField = 3
-            guard !fields.has(otherwiseField), let operations = try? fields.eachNested(1), operations.count == 1 else { return false }
-            // `Operation` has the field numbers of `GatheredCall`. Protobuf would merge a repeated field.
-            guard operations[0].all.count == 1, let step = GatheredMessage(among: operations[0]) else { return false }
-            return step.method == .set && step.hasSmallResult
+            guard method == .transact else { return !fields.flag(Field.setWithPrevious) }
+            guard !fields.has(Field.otherwise), let steps = try? fields.eachNested(1), !steps.isEmpty else { return false }
+            // Protobuf would merge a repeated field.
+            return steps.allSatisfy { $0.all.count == 1 && Self.hasSmallResult(step: $0, $0.all[0].field) }
+        }
+
+        private static func hasSmallResult(step: ProtoFields, _ field: Int) -> Bool {
+            // `Operation` has the field numbers of `GatheredCall`.
+            switch field {
+            case GatheredMethod.set.rawValue: (try? step.nested(field).flag(Field.setWithPrevious)) == false
+            case Field.deleteRange: (try? step.nested(field).flag(Field.deleteRangeWithPrevious)) == false
+            case GatheredMethod.increment.rawValue, GatheredMethod.putJob.rawValue, Field.finishJobs: true
+            default: false
+            }
+        }
+
+        private enum Field {
+            static let otherwise = 3
+            static let deleteRange = 10
+            static let finishJobs = 13
+            static let setWithPrevious = 7
+            static let deleteRangeWithPrevious = 4
         }
     }
 

@@ -275,6 +275,9 @@ extension Swiftwater__V1__Operation {
                 return .range(try range.pointee.request.query)
             case SWIFTWATER__V1__OPERATION__REQUEST_DELETE_RANGE:
                 return try delete_range.pointee.operation
+            case SWIFTWATER__V1__OPERATION__REQUEST_PUT_JOB: return try put_job.pointee.request.step
+            case SWIFTWATER__V1__OPERATION__REQUEST_FINISH_JOBS: return try finish_jobs.pointee.request.step
+            case SWIFTWATER__V1__OPERATION__REQUEST_CANCEL_JOB: return try cancel_job.pointee.request.step
             default:
                 throw .missing("request")
             }

@@ -88,6 +88,7 @@ extension Wire.Codec {
         case .incremented(let sum):
             element.pointee.response_case = SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_INCREMENT
             element.pointee.increment = incrementResponse(sum, revision)
+        case .queue(let result): return self.element(of: result, revision)
         }
         return element
     }

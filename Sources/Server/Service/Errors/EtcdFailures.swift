@@ -28,7 +28,7 @@ extension Status {
         case .looksTooMuch, .resultTooLarge: self = EtcdStatus.requestTooLarge
         case .overAllowance: self = EtcdStatus.timedOut
         case .wrongKind, .valueTooLarge, .mirrors, .overPrefixQuota, .tooManyQuotas, .sessionExpired, .sequenceForgotten, .answerForgotten,
-            .notCounter, .counterOutOfBounds:
+            .notCounter, .counterOutOfBounds, .claimLost:
             self.init(etcd: failure.refusal(inTransaction: false))
         }
     }
@@ -67,7 +67,9 @@ extension Status {
         case .tooFewStarted: Status(.failedPrecondition, "etcdserver: re-configuration failed due to not enough started members")
         case .tooFewConnected: Status(.unavailable, "etcdserver: unhealthy cluster")
         // etcd has no such limits, and does not answer while it starts.
-        case .atLimit, .overPrefixQuota, .starting, .repairing, .notFinalized, .notCounter, .counterOutOfBounds, .sharedLease, .other: nil
+        case .atLimit, .overPrefixQuota, .starting, .repairing, .notFinalized, .notCounter, .counterOutOfBounds, .sharedLease, .claimLost,
+            .other:
+            nil
         }
     }
 

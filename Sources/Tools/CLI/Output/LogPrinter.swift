@@ -125,6 +125,7 @@ package struct LogPrinter: Sendable {
         case .past(let revision, let operation): typed(operation, at: revision)
         case .range(let query): typed("range", words(query.keys))
         case .deleteRange(let keys, _): typed("del", words(keys))
+        case .queue: operation.text(word)
         case .put(let put):
             // There is no such command at the prompt.
             typed(
@@ -212,41 +213,20 @@ extension LogPrinter {
         return [("if", transaction.conditions.map(Conditions.typed))] + operations + [("else", transaction.otherwise.map(json))]
     }
 
-    private static func json(_ keys: KeyRange) -> [(String, any JSONValue)] {
-        guard case .span(let from, let before) = keys else { return [] }
-        return [("start", ResultPrinter.json(from))] + (before.map { [("end", ResultPrinter.json($0))] } ?? [])
-    }
-
     private static func json(_ operation: Operation) -> JSONText {
-        let key: [(String, any JSONValue)] = operation.key.map { [("key", ResultPrinter.json($0))] } ?? []
-        func named(_ name: String, _ rest: [(String, any JSONValue)] = []) -> JSONText {
-            .of([("command", name)] + key + rest)
+        let command = ["strlen": "strln", "delete": "del", "transact": "transaction"][operation.name] ?? operation.name
+        var members: [(String, any JSONValue)] = [("command", command)]
+        if let key = operation.key { members.append(("key", ResultPrinter.json(key))) }
+        if case .transact(let transaction) = operation { members += json(transaction) }
+        for (name, argument) in operation.arguments {
+            switch argument {
+            case .bytes(let bytes): members.append((name, ResultPrinter.json(bytes)))
+            case .value(let value): members.append((name, ResultPrinter.json(value)))
+            case .unsigned(let number): members.append((name, number))
+            case .signed(let number): members.append((name, number))
+            case .flag: members.append((name, true))
+            }
         }
-        switch operation {
-        case .ping: return named("ping")
-        case .get: return named("get")
-        case .set(_, let value): return named("set", [("value", ResultPrinter.json(value))])
-        case .setLeased(_, let value, let lease):
-            var fields: [(String, any JSONValue)] = [("value", ResultPrinter.json(value))]
-            if let id = lease.grantedID { fields.append(("lease", id)) }
-            if let ttlMs = lease.newTTLMs { fields.append(("ttl_ms", ttlMs)) }
-            return named("set", fields + (lease.isKept ? [("keep_lease", true)] : []))
-        case .strlen: return named("strln")
-        case .delete: return named("del")
-        case .append(_, let suffix): return named("append", [("suffix", ResultPrinter.json(suffix))])
-        case .appendItem(_, let item): return named("append", [("item", ResultPrinter.json(item))])
-        case .increment(let increment):
-            return named("increment", [("by", increment.amount)] + (increment.ttlMs.map { [("ttl_ms", $0)] } ?? []))
-        case .keys(let prefix, _, _): return named("keys", [("prefix", ResultPrinter.json(prefix))])
-        case .transact(let transaction): return named("transaction", json(transaction))
-        case .past(let revision, let operation):
-            guard case .object(let members) = json(operation) else { preconditionFailure("an operation is an object") }
-            return .object(members + [("at_revision", .unsigned(revision))])
-        case .range(let query): return named("range", json(query.keys))
-        case .deleteRange(let keys, _): return named("delete_range", json(keys))
-        case .put(let put):
-            let lease: [(String, any JSONValue)] = put.lease.map { $0 == 0 ? [] : [("lease", $0)] } ?? [("keep_lease", true)]
-            return named("put", [put.value.map { ("value", ResultPrinter.json($0)) } ?? ("keep_value", true)] + lease)
-        }
+        return .of(members)
     }
 }

@@ -111,6 +111,7 @@ package struct ResultPrinter: Sendable {
         case .rangeDeleted(let page): Array("\(page.count)".utf8)
         case .range(let page): Array(JSONText.array(page.entries.map(Self.json)).text.utf8)
         case .put(let before): bytes(before?.value)
+        case .queue: Array(result.text(Quoting.word).utf8)
         }
     }
 
@@ -199,6 +200,11 @@ extension ResultPrinter {
         case .deleted(let previous): return key + [("previous", Self.json(previous))] + after
         case .appended(let length): return key + [("length", length)] + after
         case .incremented(let sum): return key + [("value", sum)] + after
+        case .queue(.put(let id, let isDuplicate)): return [("id", Self.json(id)), ("duplicate", isDuplicate)] + after
+        case .queue(.taken(let jobs)): return [("jobs", jobs.map { Self.json($0.name) })] + after
+        case .queue(.finished(let lost)): return [("lost", lost.map(Self.json))] + after
+        case .queue(.cancelled(let wasFound)): return [("cancelled", wasFound)] + after
+        case .queue(.retried(let wasFound)): return [("retried", wasFound)] + after
         case .keys(let keys): return [("keys", keys.map(Self.json))]
         case .transaction(let results, let succeeded):
             guard case .transact(let transaction) = operation else { return [] }

@@ -89,7 +89,7 @@ extension Operation {
             case .keys(_, let after, let limit):
                 ("keys", after.isEmpty && limit == 0 ? .null : .object([("after", after.json), ("limit", .unsigned(limit))]))
             case .transact: ("transaction", .null)
-            case .past: preconditionFailure("no client here reads the past")
+            case .past, .queue: preconditionFailure("no client here reads the past, or uses a queue")
             case .range(let query): ("range", query.keys.bounds.end?.json ?? .null)
             case .deleteRange(let keys, _): ("del-range", keys.bounds.end?.json ?? .null)
             case .put(let put): ("put", put.value?.json ?? .null)
@@ -105,7 +105,7 @@ extension Operation {
 extension OperationResult {
     fileprivate var json: JSONText {
         switch self {
-        case .pong, .set: .null
+        case .pong, .set, .queue: .null
         case .value(let value, _, _, _, _), .deleted(let value): value?.json ?? .null
         case .length(let length), .appended(let length): .unsigned(length)
         case .incremented(let sum): .integer(sum)

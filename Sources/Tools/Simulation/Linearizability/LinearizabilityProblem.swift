@@ -234,7 +234,7 @@ struct LinearizabilityProblem {
         guard let key = operation.key, let number = number(of: key, in: scope) else { return }
         var step = Step(key: number, verb: .observe, seen: impossible ? .impossible : .nothing)
         switch operation {
-        case .ping, .keys, .transact, .past, .range, .deleteRange, .put: return
+        case .ping, .keys, .transact, .past, .range, .deleteRange, .put, .queue: return
         case .get, .strlen: break
         case .set(_, let value), .setLeased(_, let value, _): (step.verb, step.argument) = (.set, value)
         case .delete: step.verb = .delete

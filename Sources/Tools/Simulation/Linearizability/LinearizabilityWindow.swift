@@ -198,59 +198,15 @@ extension [OperationResult] {
 }
 
 extension Operation {
-    fileprivate var told: String {
-        switch self {
-        case .ping: "ping"
-        case .get(let key): "get \(key.told)"
-        case .set(let key, let value), .setLeased(let key, let value, _): "set \(key.told) \(value.told)"
-        case .strlen(let key): "strln \(key.told)"
-        case .delete(let key): "del \(key.told)"
-        case .append(let key, let suffix): "append \(key.told) \(suffix.told)"
-        case .appendItem(let key, let item): "append --item \(key.told) \(item.told)"
-        case .increment(let increment): "increment --by \(increment.amount) \(increment.key.told)"
-        case .keys(let prefix, _, _): "keys \(prefix.told)"
-        case .transact(let transaction): "(\(transaction.told))"
-        case .past(let revision, let operation): "\(operation.told) --at \(revision)"
-        case .range(let query): "range \(query.keys.told)"
-        case .deleteRange(let keys, _): "del \(keys.told)"
-        case .put(let put): "put \(put.key.told) \(put.value?.told ?? "as it is")"
-        }
-    }
+    fileprivate var told: String { text(\.told) }
 }
 
 extension OperationResult {
-    fileprivate var told: String {
-        switch self {
-        case .pong: "PONG"
-        case .value(let value, _, _, _, _), .deleted(let value): value?.told ?? "(nil)"
-        case .set: "OK"
-        case .incremented(let sum): "\(sum)"
-        case .length(let length), .appended(let length): "\(length)"
-        case .keys(let keys): keys.map(\.told).joined(separator: " ")
-        case .transaction(let results, let succeeded): "(\(results.told(succeeded)))"
-        case .range(let page), .rangeDeleted(let page):
-            "\(page.count): " + page.entries.map { "\($0.key.told) \($0.value.told)" }.joined(separator: "; ")
-        case .put(let before): before?.value.told ?? "(nil)"
-        }
-    }
-}
-
-extension KeyRange {
-    fileprivate var told: String {
-        switch self {
-        case .key(let key): key.told
-        case .span(let from, let before): "\(from.told)..<\(before?.told ?? "")"
-        }
-    }
+    fileprivate var told: String { text(\.told) }
 }
 
 extension Value {
-    fileprivate var told: String {
-        switch self {
-        case .data(let bytes): bytes.told
-        case .list(let items): "[" + items.map(\.told).joined(separator: ", ") + "]"
-        }
-    }
+    fileprivate var told: String { text(\.told) }
 }
 
 extension Bytes {

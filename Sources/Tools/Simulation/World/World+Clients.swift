@@ -269,7 +269,7 @@ extension Operation {
     fileprivate var isUnique: Bool {
         switch self {
         case .set, .setLeased, .append, .appendItem: true
-        case .ping, .get, .strlen, .delete, .keys, .past, .range, .deleteRange, .increment: false
+        case .ping, .get, .strlen, .delete, .keys, .past, .range, .deleteRange, .increment, .queue: false
         case .put(let put): put.value != nil
         case .transact(let transaction): transaction.operations.contains(where: \.isUnique)
         }

@@ -47,6 +47,24 @@ class CallError(_message.Message):
     trailers: _containers.RepeatedCompositeFieldContainer[CallError.Trailer]
     def __init__(self, code: _Optional[int] = ..., message: _Optional[str] = ..., trailers: _Optional[_Iterable[_Union[CallError.Trailer, _Mapping]]] = ...) -> None: ...
 
+class CancelJobRequest(_message.Message):
+    __slots__ = ["id", "queue", "request_id"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    id: bytes
+    queue: bytes
+    request_id: RequestId
+    def __init__(self, queue: _Optional[bytes] = ..., id: _Optional[bytes] = ..., request_id: _Optional[_Union[RequestId, _Mapping]] = ...) -> None: ...
+
+class CancelJobResponse(_message.Message):
+    __slots__ = ["cancelled", "revision"]
+    CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    cancelled: bool
+    revision: int
+    def __init__(self, cancelled: bool = ..., revision: _Optional[int] = ...) -> None: ...
+
 class Change(_message.Message):
     __slots__ = ["created", "key", "lease", "previous", "revision", "type", "value", "version"]
     class Type(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
@@ -149,6 +167,30 @@ class DeleteResponse(_message.Message):
     revision: int
     def __init__(self, previous: _Optional[_Union[Value, _Mapping]] = ..., revision: _Optional[int] = ...) -> None: ...
 
+class FinishJobsRequest(_message.Message):
+    __slots__ = ["attempts", "backoff_ms", "jobs", "keep_ms", "queue", "request_id"]
+    ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    BACKOFF_MS_FIELD_NUMBER: _ClassVar[int]
+    JOBS_FIELD_NUMBER: _ClassVar[int]
+    KEEP_MS_FIELD_NUMBER: _ClassVar[int]
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    attempts: int
+    backoff_ms: int
+    jobs: _containers.RepeatedCompositeFieldContainer[JobResult]
+    keep_ms: int
+    queue: bytes
+    request_id: RequestId
+    def __init__(self, queue: _Optional[bytes] = ..., jobs: _Optional[_Iterable[_Union[JobResult, _Mapping]]] = ..., attempts: _Optional[int] = ..., backoff_ms: _Optional[int] = ..., keep_ms: _Optional[int] = ..., request_id: _Optional[_Union[RequestId, _Mapping]] = ...) -> None: ...
+
+class FinishJobsResponse(_message.Message):
+    __slots__ = ["lost", "revision"]
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    lost: _containers.RepeatedScalarFieldContainer[bytes]
+    revision: int
+    def __init__(self, lost: _Optional[_Iterable[bytes]] = ..., revision: _Optional[int] = ...) -> None: ...
+
 class GatherRequest(_message.Message):
     __slots__ = ["calls"]
     CALLS_FIELD_NUMBER: _ClassVar[int]
@@ -162,10 +204,11 @@ class GatherResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[GatheredResult, _Mapping]]] = ...) -> None: ...
 
 class GatheredCall(_message.Message):
-    __slots__ = ["append", "get", "increment", "set", "strlen", "traceparent", "transact"]
+    __slots__ = ["append", "get", "increment", "put_job", "set", "strlen", "traceparent", "transact"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     INCREMENT_FIELD_NUMBER: _ClassVar[int]
+    PUT_JOB_FIELD_NUMBER: _ClassVar[int]
     SET_FIELD_NUMBER: _ClassVar[int]
     STRLEN_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
@@ -173,18 +216,20 @@ class GatheredCall(_message.Message):
     append: AppendRequest
     get: GetRequest
     increment: IncrementRequest
+    put_job: PutJobRequest
     set: SetRequest
     strlen: StrlenRequest
     traceparent: str
     transact: TransactRequest
-    def __init__(self, get: _Optional[_Union[GetRequest, _Mapping]] = ..., set: _Optional[_Union[SetRequest, _Mapping]] = ..., strlen: _Optional[_Union[StrlenRequest, _Mapping]] = ..., append: _Optional[_Union[AppendRequest, _Mapping]] = ..., transact: _Optional[_Union[TransactRequest, _Mapping]] = ..., increment: _Optional[_Union[IncrementRequest, _Mapping]] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    def __init__(self, get: _Optional[_Union[GetRequest, _Mapping]] = ..., set: _Optional[_Union[SetRequest, _Mapping]] = ..., strlen: _Optional[_Union[StrlenRequest, _Mapping]] = ..., append: _Optional[_Union[AppendRequest, _Mapping]] = ..., transact: _Optional[_Union[TransactRequest, _Mapping]] = ..., increment: _Optional[_Union[IncrementRequest, _Mapping]] = ..., put_job: _Optional[_Union[PutJobRequest, _Mapping]] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class GatheredResult(_message.Message):
-    __slots__ = ["append", "error", "get", "increment", "set", "strlen", "transact"]
+    __slots__ = ["append", "error", "get", "increment", "put_job", "set", "strlen", "transact"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     INCREMENT_FIELD_NUMBER: _ClassVar[int]
+    PUT_JOB_FIELD_NUMBER: _ClassVar[int]
     SET_FIELD_NUMBER: _ClassVar[int]
     STRLEN_FIELD_NUMBER: _ClassVar[int]
     TRANSACT_FIELD_NUMBER: _ClassVar[int]
@@ -192,10 +237,11 @@ class GatheredResult(_message.Message):
     error: CallError
     get: GetResponse
     increment: IncrementResponse
+    put_job: PutJobResponse
     set: SetResponse
     strlen: StrlenResponse
     transact: TransactResponse
-    def __init__(self, error: _Optional[_Union[CallError, _Mapping]] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., set: _Optional[_Union[SetResponse, _Mapping]] = ..., strlen: _Optional[_Union[StrlenResponse, _Mapping]] = ..., append: _Optional[_Union[AppendResponse, _Mapping]] = ..., transact: _Optional[_Union[TransactResponse, _Mapping]] = ..., increment: _Optional[_Union[IncrementResponse, _Mapping]] = ...) -> None: ...
+    def __init__(self, error: _Optional[_Union[CallError, _Mapping]] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., set: _Optional[_Union[SetResponse, _Mapping]] = ..., strlen: _Optional[_Union[StrlenResponse, _Mapping]] = ..., append: _Optional[_Union[AppendResponse, _Mapping]] = ..., transact: _Optional[_Union[TransactResponse, _Mapping]] = ..., increment: _Optional[_Union[IncrementResponse, _Mapping]] = ..., put_job: _Optional[_Union[PutJobResponse, _Mapping]] = ...) -> None: ...
 
 class GetRequest(_message.Message):
     __slots__ = ["at_revision", "consistency", "key", "without_value"]
@@ -249,6 +295,16 @@ class IncrementResponse(_message.Message):
     value: int
     def __init__(self, value: _Optional[int] = ..., revision: _Optional[int] = ...) -> None: ...
 
+class JobResult(_message.Message):
+    __slots__ = ["error", "name", "token"]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    error: str
+    name: bytes
+    token: int
+    def __init__(self, name: _Optional[bytes] = ..., token: _Optional[int] = ..., error: _Optional[str] = ...) -> None: ...
+
 class KeySpan(_message.Message):
     __slots__ = ["end", "start"]
     END_FIELD_NUMBER: _ClassVar[int]
@@ -298,56 +354,68 @@ class KeysResponse(_message.Message):
     def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., revision: _Optional[int] = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ...) -> None: ...
 
 class Operation(_message.Message):
-    __slots__ = ["append", "delete", "delete_range", "get", "increment", "keys", "ping", "range", "set", "strlen", "transact"]
+    __slots__ = ["append", "cancel_job", "delete", "delete_range", "finish_jobs", "get", "increment", "keys", "ping", "put_job", "range", "set", "strlen", "transact"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
+    CANCEL_JOB_FIELD_NUMBER: _ClassVar[int]
     DELETE_FIELD_NUMBER: _ClassVar[int]
     DELETE_RANGE_FIELD_NUMBER: _ClassVar[int]
+    FINISH_JOBS_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     INCREMENT_FIELD_NUMBER: _ClassVar[int]
     KEYS_FIELD_NUMBER: _ClassVar[int]
     PING_FIELD_NUMBER: _ClassVar[int]
+    PUT_JOB_FIELD_NUMBER: _ClassVar[int]
     RANGE_FIELD_NUMBER: _ClassVar[int]
     SET_FIELD_NUMBER: _ClassVar[int]
     STRLEN_FIELD_NUMBER: _ClassVar[int]
     TRANSACT_FIELD_NUMBER: _ClassVar[int]
     append: AppendRequest
+    cancel_job: CancelJobRequest
     delete: DeleteRequest
     delete_range: DeleteRangeRequest
+    finish_jobs: FinishJobsRequest
     get: GetRequest
     increment: IncrementRequest
     keys: KeysRequest
     ping: PingRequest
+    put_job: PutJobRequest
     range: RangeRequest
     set: SetRequest
     strlen: StrlenRequest
     transact: TransactRequest
-    def __init__(self, ping: _Optional[_Union[PingRequest, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., set: _Optional[_Union[SetRequest, _Mapping]] = ..., strlen: _Optional[_Union[StrlenRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., append: _Optional[_Union[AppendRequest, _Mapping]] = ..., keys: _Optional[_Union[KeysRequest, _Mapping]] = ..., transact: _Optional[_Union[TransactRequest, _Mapping]] = ..., range: _Optional[_Union[RangeRequest, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRangeRequest, _Mapping]] = ..., increment: _Optional[_Union[IncrementRequest, _Mapping]] = ...) -> None: ...
+    def __init__(self, ping: _Optional[_Union[PingRequest, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., set: _Optional[_Union[SetRequest, _Mapping]] = ..., strlen: _Optional[_Union[StrlenRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., append: _Optional[_Union[AppendRequest, _Mapping]] = ..., keys: _Optional[_Union[KeysRequest, _Mapping]] = ..., transact: _Optional[_Union[TransactRequest, _Mapping]] = ..., range: _Optional[_Union[RangeRequest, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRangeRequest, _Mapping]] = ..., increment: _Optional[_Union[IncrementRequest, _Mapping]] = ..., put_job: _Optional[_Union[PutJobRequest, _Mapping]] = ..., finish_jobs: _Optional[_Union[FinishJobsRequest, _Mapping]] = ..., cancel_job: _Optional[_Union[CancelJobRequest, _Mapping]] = ...) -> None: ...
 
 class OperationResult(_message.Message):
-    __slots__ = ["append", "delete", "delete_range", "get", "increment", "keys", "ping", "range", "set", "strlen", "transact"]
+    __slots__ = ["append", "cancel_job", "delete", "delete_range", "finish_jobs", "get", "increment", "keys", "ping", "put_job", "range", "set", "strlen", "transact"]
     APPEND_FIELD_NUMBER: _ClassVar[int]
+    CANCEL_JOB_FIELD_NUMBER: _ClassVar[int]
     DELETE_FIELD_NUMBER: _ClassVar[int]
     DELETE_RANGE_FIELD_NUMBER: _ClassVar[int]
+    FINISH_JOBS_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     INCREMENT_FIELD_NUMBER: _ClassVar[int]
     KEYS_FIELD_NUMBER: _ClassVar[int]
     PING_FIELD_NUMBER: _ClassVar[int]
+    PUT_JOB_FIELD_NUMBER: _ClassVar[int]
     RANGE_FIELD_NUMBER: _ClassVar[int]
     SET_FIELD_NUMBER: _ClassVar[int]
     STRLEN_FIELD_NUMBER: _ClassVar[int]
     TRANSACT_FIELD_NUMBER: _ClassVar[int]
     append: AppendResponse
+    cancel_job: CancelJobResponse
     delete: DeleteResponse
     delete_range: DeleteRangeResponse
+    finish_jobs: FinishJobsResponse
     get: GetResponse
     increment: IncrementResponse
     keys: KeysResponse
     ping: PingResponse
+    put_job: PutJobResponse
     range: RangeResponse
     set: SetResponse
     strlen: StrlenResponse
     transact: TransactResponse
-    def __init__(self, ping: _Optional[_Union[PingResponse, _Mapping]] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., set: _Optional[_Union[SetResponse, _Mapping]] = ..., strlen: _Optional[_Union[StrlenResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., append: _Optional[_Union[AppendResponse, _Mapping]] = ..., keys: _Optional[_Union[KeysResponse, _Mapping]] = ..., transact: _Optional[_Union[TransactResponse, _Mapping]] = ..., range: _Optional[_Union[RangeResponse, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRangeResponse, _Mapping]] = ..., increment: _Optional[_Union[IncrementResponse, _Mapping]] = ...) -> None: ...
+    def __init__(self, ping: _Optional[_Union[PingResponse, _Mapping]] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., set: _Optional[_Union[SetResponse, _Mapping]] = ..., strlen: _Optional[_Union[StrlenResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., append: _Optional[_Union[AppendResponse, _Mapping]] = ..., keys: _Optional[_Union[KeysResponse, _Mapping]] = ..., transact: _Optional[_Union[TransactResponse, _Mapping]] = ..., range: _Optional[_Union[RangeResponse, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRangeResponse, _Mapping]] = ..., increment: _Optional[_Union[IncrementResponse, _Mapping]] = ..., put_job: _Optional[_Union[PutJobResponse, _Mapping]] = ..., finish_jobs: _Optional[_Union[FinishJobsResponse, _Mapping]] = ..., cancel_job: _Optional[_Union[CancelJobResponse, _Mapping]] = ...) -> None: ...
 
 class PingRequest(_message.Message):
     __slots__ = []
@@ -380,6 +448,30 @@ class ProgressResponse(_message.Message):
     last_change: int
     revision: int
     def __init__(self, revision: _Optional[int] = ..., last_change: _Optional[int] = ..., cluster_id: _Optional[int] = ...) -> None: ...
+
+class PutJobRequest(_message.Message):
+    __slots__ = ["delay_ms", "id", "payload", "queue", "request_id"]
+    DELAY_MS_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    delay_ms: int
+    id: bytes
+    payload: bytes
+    queue: bytes
+    request_id: RequestId
+    def __init__(self, queue: _Optional[bytes] = ..., payload: _Optional[bytes] = ..., id: _Optional[bytes] = ..., delay_ms: _Optional[int] = ..., request_id: _Optional[_Union[RequestId, _Mapping]] = ...) -> None: ...
+
+class PutJobResponse(_message.Message):
+    __slots__ = ["duplicate", "id", "revision"]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    duplicate: bool
+    id: bytes
+    revision: int
+    def __init__(self, id: _Optional[bytes] = ..., duplicate: bool = ..., revision: _Optional[int] = ...) -> None: ...
 
 class RangeRequest(_message.Message):
     __slots__ = ["at_revision", "consistency", "count_only", "key", "keys_only", "limit", "prefix", "span", "start_after"]

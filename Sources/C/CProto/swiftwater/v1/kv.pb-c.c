@@ -1402,6 +1402,321 @@ void   swiftwater__v1__operation_result__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__operation_result__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__put_job_request__init
+                     (Swiftwater__V1__PutJobRequest         *message)
+{
+  static const Swiftwater__V1__PutJobRequest init_value = SWIFTWATER__V1__PUT_JOB_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__put_job_request__get_packed_size
+                     (const Swiftwater__V1__PutJobRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__put_job_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__put_job_request__pack
+                     (const Swiftwater__V1__PutJobRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__put_job_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__put_job_request__pack_to_buffer
+                     (const Swiftwater__V1__PutJobRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__put_job_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__PutJobRequest *
+       swiftwater__v1__put_job_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__PutJobRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__put_job_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__put_job_request__free_unpacked
+                     (Swiftwater__V1__PutJobRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__put_job_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__put_job_response__init
+                     (Swiftwater__V1__PutJobResponse         *message)
+{
+  static const Swiftwater__V1__PutJobResponse init_value = SWIFTWATER__V1__PUT_JOB_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__put_job_response__get_packed_size
+                     (const Swiftwater__V1__PutJobResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__put_job_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__put_job_response__pack
+                     (const Swiftwater__V1__PutJobResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__put_job_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__put_job_response__pack_to_buffer
+                     (const Swiftwater__V1__PutJobResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__put_job_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__PutJobResponse *
+       swiftwater__v1__put_job_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__PutJobResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__put_job_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__put_job_response__free_unpacked
+                     (Swiftwater__V1__PutJobResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__put_job_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__finish_jobs_request__init
+                     (Swiftwater__V1__FinishJobsRequest         *message)
+{
+  static const Swiftwater__V1__FinishJobsRequest init_value = SWIFTWATER__V1__FINISH_JOBS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__finish_jobs_request__get_packed_size
+                     (const Swiftwater__V1__FinishJobsRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finish_jobs_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__finish_jobs_request__pack
+                     (const Swiftwater__V1__FinishJobsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finish_jobs_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__finish_jobs_request__pack_to_buffer
+                     (const Swiftwater__V1__FinishJobsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finish_jobs_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__FinishJobsRequest *
+       swiftwater__v1__finish_jobs_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__FinishJobsRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__finish_jobs_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__finish_jobs_request__free_unpacked
+                     (Swiftwater__V1__FinishJobsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__finish_jobs_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__job_result__init
+                     (Swiftwater__V1__JobResult         *message)
+{
+  static const Swiftwater__V1__JobResult init_value = SWIFTWATER__V1__JOB_RESULT__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__job_result__get_packed_size
+                     (const Swiftwater__V1__JobResult *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__job_result__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__job_result__pack
+                     (const Swiftwater__V1__JobResult *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__job_result__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__job_result__pack_to_buffer
+                     (const Swiftwater__V1__JobResult *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__job_result__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__JobResult *
+       swiftwater__v1__job_result__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__JobResult *)
+     protobuf_c_message_unpack (&swiftwater__v1__job_result__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__job_result__free_unpacked
+                     (Swiftwater__V1__JobResult *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__job_result__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__finish_jobs_response__init
+                     (Swiftwater__V1__FinishJobsResponse         *message)
+{
+  static const Swiftwater__V1__FinishJobsResponse init_value = SWIFTWATER__V1__FINISH_JOBS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__finish_jobs_response__get_packed_size
+                     (const Swiftwater__V1__FinishJobsResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finish_jobs_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__finish_jobs_response__pack
+                     (const Swiftwater__V1__FinishJobsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finish_jobs_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__finish_jobs_response__pack_to_buffer
+                     (const Swiftwater__V1__FinishJobsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finish_jobs_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__FinishJobsResponse *
+       swiftwater__v1__finish_jobs_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__FinishJobsResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__finish_jobs_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__finish_jobs_response__free_unpacked
+                     (Swiftwater__V1__FinishJobsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__finish_jobs_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__cancel_job_request__init
+                     (Swiftwater__V1__CancelJobRequest         *message)
+{
+  static const Swiftwater__V1__CancelJobRequest init_value = SWIFTWATER__V1__CANCEL_JOB_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__cancel_job_request__get_packed_size
+                     (const Swiftwater__V1__CancelJobRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__cancel_job_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__cancel_job_request__pack
+                     (const Swiftwater__V1__CancelJobRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__cancel_job_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__cancel_job_request__pack_to_buffer
+                     (const Swiftwater__V1__CancelJobRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__cancel_job_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__CancelJobRequest *
+       swiftwater__v1__cancel_job_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__CancelJobRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__cancel_job_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__cancel_job_request__free_unpacked
+                     (Swiftwater__V1__CancelJobRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__cancel_job_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__cancel_job_response__init
+                     (Swiftwater__V1__CancelJobResponse         *message)
+{
+  static const Swiftwater__V1__CancelJobResponse init_value = SWIFTWATER__V1__CANCEL_JOB_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__cancel_job_response__get_packed_size
+                     (const Swiftwater__V1__CancelJobResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__cancel_job_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__cancel_job_response__pack
+                     (const Swiftwater__V1__CancelJobResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__cancel_job_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__cancel_job_response__pack_to_buffer
+                     (const Swiftwater__V1__CancelJobResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__cancel_job_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__CancelJobResponse *
+       swiftwater__v1__cancel_job_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__CancelJobResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__cancel_job_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__cancel_job_response__free_unpacked
+                     (Swiftwater__V1__CancelJobResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__cancel_job_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__gather_request__init
                      (Swiftwater__V1__GatherRequest         *message)
 {
@@ -4024,7 +4339,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__key_span__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__key_span__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__operation__field_descriptors[11] =
+static const ProtobufCFieldDescriptor swiftwater__v1__operation__field_descriptors[14] =
 {
   {
     "ping",
@@ -4158,24 +4473,64 @@ static const ProtobufCFieldDescriptor swiftwater__v1__operation__field_descripto
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "put_job",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Operation, request_case),
+    offsetof(Swiftwater__V1__Operation, put_job),
+    &swiftwater__v1__put_job_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "finish_jobs",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Operation, request_case),
+    offsetof(Swiftwater__V1__Operation, finish_jobs),
+    &swiftwater__v1__finish_jobs_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cancel_job",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Operation, request_case),
+    offsetof(Swiftwater__V1__Operation, cancel_job),
+    &swiftwater__v1__cancel_job_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__operation__field_indices_by_name[] = {
   5,   /* field[5] = append */
+  13,   /* field[13] = cancel_job */
   4,   /* field[4] = delete */
   9,   /* field[9] = delete_range */
+  12,   /* field[12] = finish_jobs */
   1,   /* field[1] = get */
   10,   /* field[10] = increment */
   6,   /* field[6] = keys */
   0,   /* field[0] = ping */
+  11,   /* field[11] = put_job */
   8,   /* field[8] = range */
   2,   /* field[2] = set */
   3,   /* field[3] = strlen */
   7,   /* field[7] = transact */
 };
-static const ProtobufCIntRange swiftwater__v1__operation__number_ranges[1 + 1] =
+static const ProtobufCIntRange swiftwater__v1__operation__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 16, 13 },
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__operation__descriptor =
 {
@@ -4185,10 +4540,10 @@ const ProtobufCMessageDescriptor swiftwater__v1__operation__descriptor =
   "Swiftwater__V1__Operation",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__Operation),
-  11,
+  14,
   swiftwater__v1__operation__field_descriptors,
   swiftwater__v1__operation__field_indices_by_name,
-  1,  swiftwater__v1__operation__number_ranges,
+  2,  swiftwater__v1__operation__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__operation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -4256,7 +4611,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__transact_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__transact_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__operation_result__field_descriptors[11] =
+static const ProtobufCFieldDescriptor swiftwater__v1__operation_result__field_descriptors[14] =
 {
   {
     "ping",
@@ -4390,24 +4745,64 @@ static const ProtobufCFieldDescriptor swiftwater__v1__operation_result__field_de
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "put_job",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__OperationResult, response_case),
+    offsetof(Swiftwater__V1__OperationResult, put_job),
+    &swiftwater__v1__put_job_response__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "finish_jobs",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__OperationResult, response_case),
+    offsetof(Swiftwater__V1__OperationResult, finish_jobs),
+    &swiftwater__v1__finish_jobs_response__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cancel_job",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__OperationResult, response_case),
+    offsetof(Swiftwater__V1__OperationResult, cancel_job),
+    &swiftwater__v1__cancel_job_response__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__operation_result__field_indices_by_name[] = {
   5,   /* field[5] = append */
+  13,   /* field[13] = cancel_job */
   4,   /* field[4] = delete */
   9,   /* field[9] = delete_range */
+  12,   /* field[12] = finish_jobs */
   1,   /* field[1] = get */
   10,   /* field[10] = increment */
   6,   /* field[6] = keys */
   0,   /* field[0] = ping */
+  11,   /* field[11] = put_job */
   8,   /* field[8] = range */
   2,   /* field[2] = set */
   3,   /* field[3] = strlen */
   7,   /* field[7] = transact */
 };
-static const ProtobufCIntRange swiftwater__v1__operation_result__number_ranges[1 + 1] =
+static const ProtobufCIntRange swiftwater__v1__operation_result__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 16, 13 },
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__operation_result__descriptor =
 {
@@ -4417,11 +4812,501 @@ const ProtobufCMessageDescriptor swiftwater__v1__operation_result__descriptor =
   "Swiftwater__V1__OperationResult",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__OperationResult),
-  11,
+  14,
   swiftwater__v1__operation_result__field_descriptors,
   swiftwater__v1__operation_result__field_indices_by_name,
-  1,  swiftwater__v1__operation_result__number_ranges,
+  2,  swiftwater__v1__operation_result__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__operation_result__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__put_job_request__field_descriptors[5] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__PutJobRequest, queue),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "payload",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__PutJobRequest, payload),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__PutJobRequest, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delay_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__PutJobRequest, delay_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__PutJobRequest, request_id),
+    &swiftwater__v1__request_id__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__put_job_request__field_indices_by_name[] = {
+  3,   /* field[3] = delay_ms */
+  2,   /* field[2] = id */
+  1,   /* field[1] = payload */
+  0,   /* field[0] = queue */
+  4,   /* field[4] = request_id */
+};
+static const ProtobufCIntRange swiftwater__v1__put_job_request__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 8, 4 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__put_job_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.PutJobRequest",
+  "PutJobRequest",
+  "Swiftwater__V1__PutJobRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__PutJobRequest),
+  5,
+  swiftwater__v1__put_job_request__field_descriptors,
+  swiftwater__v1__put_job_request__field_indices_by_name,
+  2,  swiftwater__v1__put_job_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__put_job_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__put_job_response__field_descriptors[3] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__PutJobResponse, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "duplicate",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__PutJobResponse, duplicate),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__PutJobResponse, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__put_job_response__field_indices_by_name[] = {
+  1,   /* field[1] = duplicate */
+  0,   /* field[0] = id */
+  2,   /* field[2] = revision */
+};
+static const ProtobufCIntRange swiftwater__v1__put_job_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__put_job_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.PutJobResponse",
+  "PutJobResponse",
+  "Swiftwater__V1__PutJobResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__PutJobResponse),
+  3,
+  swiftwater__v1__put_job_response__field_descriptors,
+  swiftwater__v1__put_job_response__field_indices_by_name,
+  1,  swiftwater__v1__put_job_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__put_job_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__finish_jobs_request__field_descriptors[6] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FinishJobsRequest, queue),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "jobs",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__FinishJobsRequest, n_jobs),
+    offsetof(Swiftwater__V1__FinishJobsRequest, jobs),
+    &swiftwater__v1__job_result__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempts",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FinishJobsRequest, attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "backoff_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Swiftwater__V1__FinishJobsRequest, backoff_case),
+    offsetof(Swiftwater__V1__FinishJobsRequest, backoff_ms),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keep_ms",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FinishJobsRequest, keep_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FinishJobsRequest, request_id),
+    &swiftwater__v1__request_id__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__finish_jobs_request__field_indices_by_name[] = {
+  2,   /* field[2] = attempts */
+  3,   /* field[3] = backoff_ms */
+  1,   /* field[1] = jobs */
+  4,   /* field[4] = keep_ms */
+  0,   /* field[0] = queue */
+  5,   /* field[5] = request_id */
+};
+static const ProtobufCIntRange swiftwater__v1__finish_jobs_request__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 8, 5 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__finish_jobs_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.FinishJobsRequest",
+  "FinishJobsRequest",
+  "Swiftwater__V1__FinishJobsRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__FinishJobsRequest),
+  6,
+  swiftwater__v1__finish_jobs_request__field_descriptors,
+  swiftwater__v1__finish_jobs_request__field_indices_by_name,
+  2,  swiftwater__v1__finish_jobs_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__finish_jobs_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__job_result__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__JobResult, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "token",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__JobResult, token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__JobResult, failure_case),
+    offsetof(Swiftwater__V1__JobResult, error),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__job_result__field_indices_by_name[] = {
+  2,   /* field[2] = error */
+  0,   /* field[0] = name */
+  1,   /* field[1] = token */
+};
+static const ProtobufCIntRange swiftwater__v1__job_result__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__job_result__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.JobResult",
+  "JobResult",
+  "Swiftwater__V1__JobResult",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__JobResult),
+  3,
+  swiftwater__v1__job_result__field_descriptors,
+  swiftwater__v1__job_result__field_indices_by_name,
+  1,  swiftwater__v1__job_result__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__job_result__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__finish_jobs_response__field_descriptors[2] =
+{
+  {
+    "lost",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__FinishJobsResponse, n_lost),
+    offsetof(Swiftwater__V1__FinishJobsResponse, lost),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FinishJobsResponse, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__finish_jobs_response__field_indices_by_name[] = {
+  0,   /* field[0] = lost */
+  1,   /* field[1] = revision */
+};
+static const ProtobufCIntRange swiftwater__v1__finish_jobs_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__finish_jobs_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.FinishJobsResponse",
+  "FinishJobsResponse",
+  "Swiftwater__V1__FinishJobsResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__FinishJobsResponse),
+  2,
+  swiftwater__v1__finish_jobs_response__field_descriptors,
+  swiftwater__v1__finish_jobs_response__field_indices_by_name,
+  1,  swiftwater__v1__finish_jobs_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__finish_jobs_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__cancel_job_request__field_descriptors[3] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__CancelJobRequest, queue),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__CancelJobRequest, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__CancelJobRequest, request_id),
+    &swiftwater__v1__request_id__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__cancel_job_request__field_indices_by_name[] = {
+  1,   /* field[1] = id */
+  0,   /* field[0] = queue */
+  2,   /* field[2] = request_id */
+};
+static const ProtobufCIntRange swiftwater__v1__cancel_job_request__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 8, 2 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__cancel_job_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.CancelJobRequest",
+  "CancelJobRequest",
+  "Swiftwater__V1__CancelJobRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__CancelJobRequest),
+  3,
+  swiftwater__v1__cancel_job_request__field_descriptors,
+  swiftwater__v1__cancel_job_request__field_indices_by_name,
+  2,  swiftwater__v1__cancel_job_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__cancel_job_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__cancel_job_response__field_descriptors[2] =
+{
+  {
+    "cancelled",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__CancelJobResponse, cancelled),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__CancelJobResponse, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__cancel_job_response__field_indices_by_name[] = {
+  0,   /* field[0] = cancelled */
+  1,   /* field[1] = revision */
+};
+static const ProtobufCIntRange swiftwater__v1__cancel_job_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__cancel_job_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.CancelJobResponse",
+  "CancelJobResponse",
+  "Swiftwater__V1__CancelJobResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__CancelJobResponse),
+  2,
+  swiftwater__v1__cancel_job_response__field_descriptors,
+  swiftwater__v1__cancel_job_response__field_indices_by_name,
+  1,  swiftwater__v1__cancel_job_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__cancel_job_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__gather_request__field_descriptors[1] =
@@ -4462,7 +5347,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__gather_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__gather_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__gathered_call__field_descriptors[7] =
+static const ProtobufCFieldDescriptor swiftwater__v1__gathered_call__field_descriptors[8] =
 {
   {
     "get",
@@ -4537,6 +5422,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__gathered_call__field_descr
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "put_job",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredCall, request_case),
+    offsetof(Swiftwater__V1__GatheredCall, put_job),
+    &swiftwater__v1__put_job_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "traceparent",
     14,
     PROTOBUF_C_LABEL_NONE,
@@ -4553,9 +5450,10 @@ static const unsigned swiftwater__v1__gathered_call__field_indices_by_name[] = {
   3,   /* field[3] = append */
   0,   /* field[0] = get */
   5,   /* field[5] = increment */
+  6,   /* field[6] = put_job */
   1,   /* field[1] = set */
   2,   /* field[2] = strlen */
-  6,   /* field[6] = traceparent */
+  7,   /* field[7] = traceparent */
   4,   /* field[4] = transact */
 };
 static const ProtobufCIntRange swiftwater__v1__gathered_call__number_ranges[5 + 1] =
@@ -4564,8 +5462,8 @@ static const ProtobufCIntRange swiftwater__v1__gathered_call__number_ranges[5 + 
   { 6, 3 },
   { 8, 4 },
   { 11, 5 },
-  { 14, 6 },
-  { 0, 7 }
+  { 14, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__gathered_call__descriptor =
 {
@@ -4575,7 +5473,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__gathered_call__descriptor =
   "Swiftwater__V1__GatheredCall",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__GatheredCall),
-  7,
+  8,
   swiftwater__v1__gathered_call__field_descriptors,
   swiftwater__v1__gathered_call__field_indices_by_name,
   5,  swiftwater__v1__gathered_call__number_ranges,
@@ -4620,7 +5518,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__gather_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__gather_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__gathered_result__field_descriptors[7] =
+static const ProtobufCFieldDescriptor swiftwater__v1__gathered_result__field_descriptors[8] =
 {
   {
     "error",
@@ -4706,12 +5604,25 @@ static const ProtobufCFieldDescriptor swiftwater__v1__gathered_result__field_des
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "put_job",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__GatheredResult, response_case),
+    offsetof(Swiftwater__V1__GatheredResult, put_job),
+    &swiftwater__v1__put_job_response__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__gathered_result__field_indices_by_name[] = {
   4,   /* field[4] = append */
   0,   /* field[0] = error */
   1,   /* field[1] = get */
   6,   /* field[6] = increment */
+  7,   /* field[7] = put_job */
   2,   /* field[2] = set */
   3,   /* field[3] = strlen */
   5,   /* field[5] = transact */
@@ -4722,7 +5633,7 @@ static const ProtobufCIntRange swiftwater__v1__gathered_result__number_ranges[4 
   { 6, 4 },
   { 8, 5 },
   { 11, 6 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__gathered_result__descriptor =
 {
@@ -4732,7 +5643,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__gathered_result__descriptor =
   "Swiftwater__V1__GatheredResult",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__GatheredResult),
-  7,
+  8,
   swiftwater__v1__gathered_result__field_descriptors,
   swiftwater__v1__gathered_result__field_indices_by_name,
   4,  swiftwater__v1__gathered_result__number_ranges,

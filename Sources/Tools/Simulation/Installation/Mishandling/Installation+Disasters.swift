@@ -188,7 +188,11 @@ extension Installation {
 
     /// Power cuts, partitions and outages of the archive, while the members carry out a remedy. Old members that return meanwhile
     /// could not reach the new cluster.
-    func disturb() { if !disasters.isDisturbed, oneIn(2) { stormEnd = time + dice.milliseconds(1_000...7_000) } }
+    func disturb() {
+        guard !disasters.isDisturbed, oneIn(2) else { return }
+        stormEnd = time + dice.milliseconds(1_000...7_000)
+        disasters.hadOutage = true
+    }
 
     /// Never the first frame, so that something can be read.
     private func damageLog(of pod: Machine) {

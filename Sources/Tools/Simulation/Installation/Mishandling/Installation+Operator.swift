@@ -136,7 +136,8 @@ extension Installation {
     private func carryOut(_ rebuild: Remedy.Rebuild, offeredBy pod: Machine) -> Bool {
         if rebuild.archiveDoubt != nil, mountArchive() { return true }
         // The member has yet to notice that an outage is over. One that has exited must be started for that.
-        if rebuild.archiveDoubt != nil, holdsMore(release.archive, than: rebuild, of: pod) {
+        let hasExitedInOutage = rebuild.archiveDoubt != nil && !pod.isEnabled && exchange(&disasters.hadOutage, with: false)
+        if hasExitedInOutage || rebuild.archiveDoubt != nil && holdsMore(release.archive, than: rebuild, of: pod) {
             guard !pod.isEnabled else { return false }
             installer.exited[pod.number] = nil
             enable(pod)

@@ -27,6 +27,8 @@ struct Disasters {
     /// Their return is scheduled, so they cannot miss this recovery.
     var isReturnDue = false
     var isDisturbed = false
+    /// An outage of the archive may have kept a member from accepting its code.
+    var hadOutage = false
     /// Members were forced, so several clusters take writes, and issue the same revisions.
     var isSplit = false
 
@@ -35,6 +37,7 @@ struct Disasters {
         roles = [:]
         hasRebuilt = false
         isDisturbed = false
+        hadOutage = false
     }
 }
 

@@ -46,6 +46,13 @@ typedef struct Swiftwater__V1__KeySpan Swiftwater__V1__KeySpan;
 typedef struct Swiftwater__V1__Operation Swiftwater__V1__Operation;
 typedef struct Swiftwater__V1__TransactResponse Swiftwater__V1__TransactResponse;
 typedef struct Swiftwater__V1__OperationResult Swiftwater__V1__OperationResult;
+typedef struct Swiftwater__V1__PutJobRequest Swiftwater__V1__PutJobRequest;
+typedef struct Swiftwater__V1__PutJobResponse Swiftwater__V1__PutJobResponse;
+typedef struct Swiftwater__V1__FinishJobsRequest Swiftwater__V1__FinishJobsRequest;
+typedef struct Swiftwater__V1__JobResult Swiftwater__V1__JobResult;
+typedef struct Swiftwater__V1__FinishJobsResponse Swiftwater__V1__FinishJobsResponse;
+typedef struct Swiftwater__V1__CancelJobRequest Swiftwater__V1__CancelJobRequest;
+typedef struct Swiftwater__V1__CancelJobResponse Swiftwater__V1__CancelJobResponse;
 typedef struct Swiftwater__V1__GatherRequest Swiftwater__V1__GatherRequest;
 typedef struct Swiftwater__V1__GatheredCall Swiftwater__V1__GatheredCall;
 typedef struct Swiftwater__V1__GatherResponse Swiftwater__V1__GatherResponse;
@@ -309,7 +316,7 @@ struct  Swiftwater__V1__SetRequest
   uint64_t lease;
   /*
    * Not 0: a lease of the key's own, of so many milliseconds (1 second to 365 days), which ends with the key. GetResponse tells its id. Not
-   * together with `lease`.
+   * together with `lease`. Until it is first renewed, a change of leader does not restart its time.
    */
   uint64_t ttl_ms;
   /*
@@ -816,7 +823,10 @@ typedef enum {
   SWIFTWATER__V1__OPERATION__REQUEST_TRANSACT = 8,
   SWIFTWATER__V1__OPERATION__REQUEST_RANGE = 9,
   SWIFTWATER__V1__OPERATION__REQUEST_DELETE_RANGE = 10,
-  SWIFTWATER__V1__OPERATION__REQUEST_INCREMENT = 11
+  SWIFTWATER__V1__OPERATION__REQUEST_INCREMENT = 11,
+  SWIFTWATER__V1__OPERATION__REQUEST_PUT_JOB = 12,
+  SWIFTWATER__V1__OPERATION__REQUEST_FINISH_JOBS = 13,
+  SWIFTWATER__V1__OPERATION__REQUEST_CANCEL_JOB = 16
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__OPERATION__REQUEST__CASE)
 } Swiftwater__V1__Operation__RequestCase;
 
@@ -846,6 +856,15 @@ struct  Swiftwater__V1__Operation
     Swiftwater__V1__RangeRequest *range;
     Swiftwater__V1__DeleteRangeRequest *delete_range;
     Swiftwater__V1__IncrementRequest *increment;
+    /*
+     * See queue.proto.
+     */
+    Swiftwater__V1__PutJobRequest *put_job;
+    /*
+     * A lost claim fails the transaction with FAILED_PRECONDITION and the reason `claimLost`.
+     */
+    Swiftwater__V1__FinishJobsRequest *finish_jobs;
+    Swiftwater__V1__CancelJobRequest *cancel_job;
   };
 };
 #define SWIFTWATER__V1__OPERATION__INIT \
@@ -887,7 +906,10 @@ typedef enum {
   SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_TRANSACT = 8,
   SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_RANGE = 9,
   SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_DELETE_RANGE = 10,
-  SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_INCREMENT = 11
+  SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_INCREMENT = 11,
+  SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_PUT_JOB = 12,
+  SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_FINISH_JOBS = 13,
+  SWIFTWATER__V1__OPERATION_RESULT__RESPONSE_CANCEL_JOB = 16
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__OPERATION_RESULT__RESPONSE__CASE)
 } Swiftwater__V1__OperationResult__ResponseCase;
 
@@ -913,11 +935,155 @@ struct  Swiftwater__V1__OperationResult
     Swiftwater__V1__RangeResponse *range;
     Swiftwater__V1__DeleteRangeResponse *delete_range;
     Swiftwater__V1__IncrementResponse *increment;
+    Swiftwater__V1__PutJobResponse *put_job;
+    Swiftwater__V1__FinishJobsResponse *finish_jobs;
+    Swiftwater__V1__CancelJobResponse *cancel_job;
   };
 };
 #define SWIFTWATER__V1__OPERATION_RESULT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__operation_result__descriptor) \
     , SWIFTWATER__V1__OPERATION_RESULT__RESPONSE__NOT_SET, {0} }
+
+
+struct  Swiftwater__V1__PutJobRequest
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData queue;
+  ProtobufCBinaryData payload;
+  /*
+   * Optional. It is in use while its job is in the queue or a dead letter, and for `keep_ms` after a success.
+   */
+  ProtobufCBinaryData id;
+  /*
+   * The job is not taken before this time has passed.
+   */
+  uint64_t delay_ms;
+  Swiftwater__V1__RequestId *request_id;
+};
+#define SWIFTWATER__V1__PUT_JOB_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__put_job_request__descriptor) \
+    , {0,NULL}, {0,NULL}, {0,NULL}, 0, NULL }
+
+
+struct  Swiftwater__V1__PutJobResponse
+{
+  ProtobufCMessage base;
+  /*
+   * The ID of the request, or else a new one.
+   */
+  ProtobufCBinaryData id;
+  /*
+   * The ID is in use, so nothing was added.
+   */
+  protobuf_c_boolean duplicate;
+  uint64_t revision;
+};
+#define SWIFTWATER__V1__PUT_JOB_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__put_job_response__descriptor) \
+    , {0,NULL}, 0, 0 }
+
+
+typedef enum {
+  SWIFTWATER__V1__FINISH_JOBS_REQUEST__BACKOFF__NOT_SET = 0,
+  SWIFTWATER__V1__FINISH_JOBS_REQUEST__BACKOFF_BACKOFF_MS = 4
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__FINISH_JOBS_REQUEST__BACKOFF__CASE)
+} Swiftwater__V1__FinishJobsRequest__BackoffCase;
+
+struct  Swiftwater__V1__FinishJobsRequest
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData queue;
+  size_t n_jobs;
+  Swiftwater__V1__JobResult **jobs;
+  /*
+   * A job that fails in this attempt becomes a dead letter; 0 means 5.
+   */
+  uint32_t attempts;
+  /*
+   * How long the IDs of successful jobs stay in use.
+   */
+  uint64_t keep_ms;
+  Swiftwater__V1__RequestId *request_id;
+  Swiftwater__V1__FinishJobsRequest__BackoffCase backoff_case;
+  union {
+    /*
+     * The delay after the first failure; 1,000 if absent, and none if 0. It doubles with each attempt, up to an hour. Up to a
+     * quarter is added as jitter.
+     */
+    uint64_t backoff_ms;
+  };
+};
+#define SWIFTWATER__V1__FINISH_JOBS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__finish_jobs_request__descriptor) \
+    , {0,NULL}, 0,NULL, 0, 0, NULL, SWIFTWATER__V1__FINISH_JOBS_REQUEST__BACKOFF__NOT_SET, {0} }
+
+
+typedef enum {
+  SWIFTWATER__V1__JOB_RESULT__FAILURE__NOT_SET = 0,
+  SWIFTWATER__V1__JOB_RESULT__FAILURE_ERROR = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__JOB_RESULT__FAILURE__CASE)
+} Swiftwater__V1__JobResult__FailureCase;
+
+struct  Swiftwater__V1__JobResult
+{
+  ProtobufCMessage base;
+  /*
+   * As Take returned them.
+   */
+  ProtobufCBinaryData name;
+  uint64_t token;
+  Swiftwater__V1__JobResult__FailureCase failure_case;
+  union {
+    /*
+     * Absent for a success. It is cut to 1 KiB.
+     */
+    ProtobufCBinaryData error;
+  };
+};
+#define SWIFTWATER__V1__JOB_RESULT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__job_result__descriptor) \
+    , {0,NULL}, 0, SWIFTWATER__V1__JOB_RESULT__FAILURE__NOT_SET, {0} }
+
+
+struct  Swiftwater__V1__FinishJobsResponse
+{
+  ProtobufCMessage base;
+  /*
+   * The names of the jobs that were cancelled, or whose claims had ended.
+   */
+  size_t n_lost;
+  ProtobufCBinaryData *lost;
+  uint64_t revision;
+};
+#define SWIFTWATER__V1__FINISH_JOBS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__finish_jobs_response__descriptor) \
+    , 0,NULL, 0 }
+
+
+struct  Swiftwater__V1__CancelJobRequest
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData queue;
+  ProtobufCBinaryData id;
+  Swiftwater__V1__RequestId *request_id;
+};
+#define SWIFTWATER__V1__CANCEL_JOB_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__cancel_job_request__descriptor) \
+    , {0,NULL}, {0,NULL}, NULL }
+
+
+struct  Swiftwater__V1__CancelJobResponse
+{
+  ProtobufCMessage base;
+  /*
+   * False if no job or dead letter has this ID.
+   */
+  protobuf_c_boolean cancelled;
+  uint64_t revision;
+};
+#define SWIFTWATER__V1__CANCEL_JOB_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__cancel_job_response__descriptor) \
+    , 0, 0 }
 
 
 struct  Swiftwater__V1__GatherRequest
@@ -938,7 +1104,8 @@ typedef enum {
   SWIFTWATER__V1__GATHERED_CALL__REQUEST_STRLEN = 4,
   SWIFTWATER__V1__GATHERED_CALL__REQUEST_APPEND = 6,
   SWIFTWATER__V1__GATHERED_CALL__REQUEST_TRANSACT = 8,
-  SWIFTWATER__V1__GATHERED_CALL__REQUEST_INCREMENT = 11
+  SWIFTWATER__V1__GATHERED_CALL__REQUEST_INCREMENT = 11,
+  SWIFTWATER__V1__GATHERED_CALL__REQUEST_PUT_JOB = 12
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__GATHERED_CALL__REQUEST__CASE)
 } Swiftwater__V1__GatheredCall__RequestCase;
 
@@ -959,10 +1126,12 @@ struct  Swiftwater__V1__GatheredCall
     Swiftwater__V1__StrlenRequest *strlen;
     Swiftwater__V1__AppendRequest *append;
     /*
-     * Only if its one operation is a set without `with_previous`, and it has no `otherwise`.
+     * Only if it has no `otherwise`, and each operation is a set or a `delete_range` without `with_previous`, an increment, `put_job`
+     * or `finish_jobs`.
      */
     Swiftwater__V1__TransactRequest *transact;
     Swiftwater__V1__IncrementRequest *increment;
+    Swiftwater__V1__PutJobRequest *put_job;
   };
 };
 #define SWIFTWATER__V1__GATHERED_CALL__INIT \
@@ -992,7 +1161,8 @@ typedef enum {
   SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_STRLEN = 4,
   SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_APPEND = 6,
   SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_TRANSACT = 8,
-  SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_INCREMENT = 11
+  SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_INCREMENT = 11,
+  SWIFTWATER__V1__GATHERED_RESULT__RESPONSE_PUT_JOB = 12
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__GATHERED_RESULT__RESPONSE__CASE)
 } Swiftwater__V1__GatheredResult__ResponseCase;
 
@@ -1008,6 +1178,7 @@ struct  Swiftwater__V1__GatheredResult
     Swiftwater__V1__AppendResponse *append;
     Swiftwater__V1__TransactResponse *transact;
     Swiftwater__V1__IncrementResponse *increment;
+    Swiftwater__V1__PutJobResponse *put_job;
   };
 };
 #define SWIFTWATER__V1__GATHERED_RESULT__INIT \
@@ -1808,6 +1979,139 @@ Swiftwater__V1__OperationResult *
 void   swiftwater__v1__operation_result__free_unpacked
                      (Swiftwater__V1__OperationResult *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__PutJobRequest methods */
+void   swiftwater__v1__put_job_request__init
+                     (Swiftwater__V1__PutJobRequest         *message);
+size_t swiftwater__v1__put_job_request__get_packed_size
+                     (const Swiftwater__V1__PutJobRequest   *message);
+size_t swiftwater__v1__put_job_request__pack
+                     (const Swiftwater__V1__PutJobRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__put_job_request__pack_to_buffer
+                     (const Swiftwater__V1__PutJobRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__PutJobRequest *
+       swiftwater__v1__put_job_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__put_job_request__free_unpacked
+                     (Swiftwater__V1__PutJobRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__PutJobResponse methods */
+void   swiftwater__v1__put_job_response__init
+                     (Swiftwater__V1__PutJobResponse         *message);
+size_t swiftwater__v1__put_job_response__get_packed_size
+                     (const Swiftwater__V1__PutJobResponse   *message);
+size_t swiftwater__v1__put_job_response__pack
+                     (const Swiftwater__V1__PutJobResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__put_job_response__pack_to_buffer
+                     (const Swiftwater__V1__PutJobResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__PutJobResponse *
+       swiftwater__v1__put_job_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__put_job_response__free_unpacked
+                     (Swiftwater__V1__PutJobResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__FinishJobsRequest methods */
+void   swiftwater__v1__finish_jobs_request__init
+                     (Swiftwater__V1__FinishJobsRequest         *message);
+size_t swiftwater__v1__finish_jobs_request__get_packed_size
+                     (const Swiftwater__V1__FinishJobsRequest   *message);
+size_t swiftwater__v1__finish_jobs_request__pack
+                     (const Swiftwater__V1__FinishJobsRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__finish_jobs_request__pack_to_buffer
+                     (const Swiftwater__V1__FinishJobsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__FinishJobsRequest *
+       swiftwater__v1__finish_jobs_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__finish_jobs_request__free_unpacked
+                     (Swiftwater__V1__FinishJobsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__JobResult methods */
+void   swiftwater__v1__job_result__init
+                     (Swiftwater__V1__JobResult         *message);
+size_t swiftwater__v1__job_result__get_packed_size
+                     (const Swiftwater__V1__JobResult   *message);
+size_t swiftwater__v1__job_result__pack
+                     (const Swiftwater__V1__JobResult   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__job_result__pack_to_buffer
+                     (const Swiftwater__V1__JobResult   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__JobResult *
+       swiftwater__v1__job_result__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__job_result__free_unpacked
+                     (Swiftwater__V1__JobResult *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__FinishJobsResponse methods */
+void   swiftwater__v1__finish_jobs_response__init
+                     (Swiftwater__V1__FinishJobsResponse         *message);
+size_t swiftwater__v1__finish_jobs_response__get_packed_size
+                     (const Swiftwater__V1__FinishJobsResponse   *message);
+size_t swiftwater__v1__finish_jobs_response__pack
+                     (const Swiftwater__V1__FinishJobsResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__finish_jobs_response__pack_to_buffer
+                     (const Swiftwater__V1__FinishJobsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__FinishJobsResponse *
+       swiftwater__v1__finish_jobs_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__finish_jobs_response__free_unpacked
+                     (Swiftwater__V1__FinishJobsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__CancelJobRequest methods */
+void   swiftwater__v1__cancel_job_request__init
+                     (Swiftwater__V1__CancelJobRequest         *message);
+size_t swiftwater__v1__cancel_job_request__get_packed_size
+                     (const Swiftwater__V1__CancelJobRequest   *message);
+size_t swiftwater__v1__cancel_job_request__pack
+                     (const Swiftwater__V1__CancelJobRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__cancel_job_request__pack_to_buffer
+                     (const Swiftwater__V1__CancelJobRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__CancelJobRequest *
+       swiftwater__v1__cancel_job_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__cancel_job_request__free_unpacked
+                     (Swiftwater__V1__CancelJobRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__CancelJobResponse methods */
+void   swiftwater__v1__cancel_job_response__init
+                     (Swiftwater__V1__CancelJobResponse         *message);
+size_t swiftwater__v1__cancel_job_response__get_packed_size
+                     (const Swiftwater__V1__CancelJobResponse   *message);
+size_t swiftwater__v1__cancel_job_response__pack
+                     (const Swiftwater__V1__CancelJobResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__cancel_job_response__pack_to_buffer
+                     (const Swiftwater__V1__CancelJobResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__CancelJobResponse *
+       swiftwater__v1__cancel_job_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__cancel_job_response__free_unpacked
+                     (Swiftwater__V1__CancelJobResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__GatherRequest methods */
 void   swiftwater__v1__gather_request__init
                      (Swiftwater__V1__GatherRequest         *message);
@@ -2134,6 +2438,27 @@ typedef void (*Swiftwater__V1__TransactResponse_Closure)
 typedef void (*Swiftwater__V1__OperationResult_Closure)
                  (const Swiftwater__V1__OperationResult *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__PutJobRequest_Closure)
+                 (const Swiftwater__V1__PutJobRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__PutJobResponse_Closure)
+                 (const Swiftwater__V1__PutJobResponse *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__FinishJobsRequest_Closure)
+                 (const Swiftwater__V1__FinishJobsRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__JobResult_Closure)
+                 (const Swiftwater__V1__JobResult *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__FinishJobsResponse_Closure)
+                 (const Swiftwater__V1__FinishJobsResponse *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__CancelJobRequest_Closure)
+                 (const Swiftwater__V1__CancelJobRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__CancelJobResponse_Closure)
+                 (const Swiftwater__V1__CancelJobResponse *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__GatherRequest_Closure)
                  (const Swiftwater__V1__GatherRequest *message,
                   void *closure_data);
@@ -2212,6 +2537,13 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__key_span__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__operation__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__transact_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__operation_result__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__put_job_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__put_job_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__finish_jobs_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__job_result__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__finish_jobs_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__cancel_job_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__cancel_job_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__gather_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__gathered_call__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__gather_response__descriptor;

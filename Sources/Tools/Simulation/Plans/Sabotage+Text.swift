@@ -1,7 +1,8 @@
-@_spi(Sabotage)
+@_spi(Sabotage) import Base
+
 extension Sabotage {
     /// Its line in the list of pitfalls that this project began with.
-    public var pitfall: Int {
+    var pitfall: Int {
         switch self {
         case .changeBeforeOwnCommit, .changesOverlap: 1
         case .noNoop: 2
@@ -80,12 +81,12 @@ extension Sabotage {
         case .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: 48
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: 48
         case .noReservedShare, .lockWithoutKey, .lockSkipsQueue, .lockOrderedByWrite, .lockWaiterForgotten, .lockIndexOutdated: 49
-        case .lateContenderQueues: 49
+        case .lateContenderQueues, .renewalKeepsEnd, .jobClaimedTwice, .commitAfterLostClaim, .jobNeverTaken: 49
         }
     }
 
     /// What it breaks, in a line.
-    public var breaks: String {
+    var breaks: String {
         switch self {
         case .noNoop: "a new leader appends no entry of its own term"
         case .termNotDurable: "a follower answers in a term that is not yet on its disk"
@@ -188,6 +189,10 @@ extension Sabotage {
         case .refusedWriteSkipped: "a write that found no space counts as done"
         case .checksumIgnored: "a member accepts bytes that changed on their way"
         case .upkeepNotWoken: "news from the disk does not wake the parts that rest"
+        case .renewalKeepsEnd: "the first renewal of a key's own lease is acknowledged while the log still has its end"
+        case .jobClaimedTwice: "a claimed job is given to a second worker"
+        case .commitAfterLostClaim: "a worker finishes a job that another one has claimed since"
+        case .jobNeverTaken: "a job whose claim ends with its lease does not return to the queue"
         case .renewalKeepsCheckpoint: "a renewal is acknowledged while the log has an earlier end for the lease"
         case .checkpointIgnored: "each new leader restarts the time of a lease that nobody renews"
         case .wipedDiskRejoins: "a member that lost its disk comes back under its old identity"
@@ -297,114 +302,6 @@ extension Sabotage {
         case .leaseAlwaysRenewed: "a leader keeps resetting lease timers, so no lease expires"
         case .olderRevisionInSnapshot: "a snapshot holds the revision before its own: after a restart revisions are used again"
         case .fullDiskCompacts: "a member with a full disk compacts history on its own, so transactions diverge"
-        }
-    }
-
-    /// Who had it, or who warns of it.
-    public var source: String {
-        switch self {
-        case .noNoop: "RedisRaft, pull request 22; dissertation 6.4"
-        case .changeBeforeOwnCommit: "Ongaro, raft-dev, July 2015; dissertation 4.1"
-        case .changesOverlap: "dissertation 4.1"
-        case .changeWithoutQuorum: "Swiftwater itself; etcd's strict-reconfig-check"
-        case .transferAsksFirst: "canonical/raft, issue 203; dissertation 3.10"
-        case .removedCampaigns: "hashicorp/raft, issue 524; dissertation 4.2.2"
-        case .leaderNotProtected: "dissertation 4.2.3"
-        case .transferToLearner, .transferToLaggard: "hashicorp/raft, issue 398; dissertation 3.10"
-        case .transferInDoubt: "Swiftwater itself; dissertation 3.10"
-        case .learnerRefusesVotes: "dissertation 4.1, 4.2.1"
-        case .learnerRunsAhead: "Swiftwater itself"
-        case .learnerCounts: "dissertation 4.2.1"
-        case .removedLeaderCountsItself, .removedLeaderStays: "dissertation 4.2.2"
-        case .configurationNotRolledBack, .absenceMeansRemoval: "dissertation 4.1"
-        case .snapshotDropsLog: "RedisRaft, issue 43; dissertation figure 5.3"
-        case .uncommittedReplayed: "dissertation 3.8"
-        case .olderSnapshotInstalled: "etcd, issue 18055; dissertation figure 5.3"
-        case .gapAfterRestart: "RedisRaft, issue 43; dissertation 5.1"
-        case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot: "etcd, issue 17780; dissertation 5.1"
-        case .answersNotInSnapshot, .givenUpApplied: "dissertation 6.3"
-        case .historyNotInSnapshot: "dissertation 5.1"
-        case .staleConfigurationInSnapshot: "PySyncObj, issue 133; dissertation 5.1"
-        case .minorityFounds, .pledgeIgnored: "dissertation 4.4"
-        case .learnerPromotesItself, .promotedBehind: "dissertation 4.2.1"
-        case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: "etcd, issue 3504; dissertation 3.8"
-        case .newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive: "dissertation 3.8"
-        case .removalLeavesTooFew, .joinerFounds, .remedyOmitsEmpty, .formerMembersUnasked: "Swiftwater itself"
-        case .usersAreNoData, .forceKeepsID, .forcesAgain, .copyRuns: "dissertation 3.8"
-        case .setAsideWithoutQuorum, .soleVoterAsksNobody, .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes:
-            "dissertation 3.8"
-        case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: "dissertation 3.8"
-        case .forcedVoterIgnored, .laterWritesIgnored, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored: "dissertation 3.8"
-        case .anyChoiceAccepted, .convertsUnasked, .repairsAtOldAddresses, .futureTimeTrusted: "dissertation 3.8"
-        case .damagedCopyIgnored, .rebuildKeepsRevisions, .learnerForkIgnored, .followerFounds, .stallUnnoticed: "Swiftwater itself"
-        case .missingArchiveTrusted, .strangerFollowed, .forkDatedByClock, .promotionsUnsaid: "Swiftwater itself"
-        case .writersWaitForLink: "Swiftwater itself"
-        case .receivedCopyCounts, .refusedWriteSkipped: "dissertation 3.8"
-        case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays: "etcd, issues 14501 and 15247"
-        case .checksumIgnored: "etcd, issue 12850"
-        case .wrongMemberKept: "hashicorp/consul, issue 1580"
-        case .lossyLinkIgnored: "hashicorp/consul, issue 15095"
-        case .equalPriorityLeads, .demotionUndone, .longEntriesExcused: "Swiftwater itself"
-        case .upkeepNotWoken: "docs/internals/decisions/runtime.md"
-        case .renewalKeepsCheckpoint, .checkpointIgnored: "Kubernetes, issue 65497"
-        case .commitEarlierTerms: "dissertation 3.6.2, figure 3.7"
-        case .termNotDurable, .voteNotDurable, .campaignNotDurable: "PySyncObj, issues 84 and 202; dissertation 3.8"
-        case .stateNotSynced, .olderStateSlot: "PySyncObj, issue 84; dissertation 3.8"
-        case .truncateWithoutConflict, .commitUnverified: "dissertation figure 3.1, receiver of AppendEntries"
-        case .preVoteRaisesTerm, .preVoteTakesVote, .preVotesCounted: "canonical/raft, issue 196; dissertation 9.6"
-        case .staleLeaderUnanswered: "etcd-io/raft, the note on higher terms in raft.go"
-        case .readBeforeNoop: "dissertation 6.4"
-        case .readWithoutRound: "dissertation 6.4"
-        case .readNumberReused: "etcd, issue 20418"
-        case .leaseOnArrival, .leaseOutlivesTransfer, .promiseForgotten, .leaseUnasked: "dissertation 6.4.1"
-        case .campaignsDoNotWait, .changeWithoutTrial, .ownSilence, .fullDiskLeads: "Swiftwater itself"
-        case .stepsDownInVain, .laggardSlowsWriters, .laggardStaysReady, .grownProbeUnanswered, .discardedTimeKept: "Swiftwater itself"
-        case .singleNotDurable: "etcd, issue 14370"
-        case .lateCompletion: "etcd-io/raft, testdata async_storage_writes_append_aba_race"
-        case .fullDiskIgnored: "dqlite, issues 283 and 309"
-        case .hungDiskLeads: "hashicorp/raft, issue 503"
-        case .clockDecidesApply, .historyByWallClock, .comparesOnArrival: "dissertation 3.5: state machines are deterministic"
-        case .syncErrorIgnored: "PostgreSQL's fsyncgate, 2018"
-        case .directoryNotSynced: "ALICE (OSDI'14); hashicorp/raft-wal"
-        case .noPreVote: "dissertation 9.6"
-        case .answeredBeforeCommit: "two systems written for a course"
-        case .voteTwice, .voteForShorterLog, .voteByLength: "dissertation 3.4, 3.6.1"
-        case .entriesFromOlderTerm: "dissertation figure 3.1"
-        case .commitMinusOne, .electMinusOne: "dissertation 3.4, 3.5"
-        case .acknowledgeBeforeDurable, .ownCopyNotDurable, .sentBeforeSync: "dissertation 3.8, 10.2.1"
-        case .acknowledgeUnverified: "dissertation figure 3.1"
-        case .conversionByMajority, .longestCopyConverted: "dissertation 3.6.1"
-        case .downloadFromLaggard, .restoredCopyDropped, .restoredMemberRejoins, .recycledUnderCopy, .damagedCopyTrimmed: "dissertation 3.8"
-        case .logNotSynced: "dissertation 3.8"
-        case .backUpTooFew: "dissertation 3.5"
-        case .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .repairSkipsLearners, .repairKeepsOldVoters, .lostVoteIgnored:
-            "Alagappan et al., FAST'18"
-        case .lossIgnored: "Swiftwater itself; dissertation 3.8"
-        case .readPassesLongEntry: "dissertation 6.4"
-        case .fullDiskDecidesApply, .ownQuotaDecidesApply: "dissertation 3.5: state machines are deterministic"
-        case .forwardRetried: "dissertation 6.3"
-        case .levelRaisedUnasked, .logByWallClock, .forwardsNotSplit, .unknownEntryTaken, .logNotKept: "Swiftwater itself"
-        case .watchMissesFirst: "etcd, issue 19179"
-        case .watchToldTwice: "etcd, issue 17247"
-        case .watchSkipsCompacted: "etcd, issue 18089"
-        case .busyWatcherSkips: "etcd, issue 17529"
-        case .progressOvertakes: "etcd, issue 15220"
-        case .futureWatchGoesBack: "etcd, issues 15271 and 20221"
-        case .leaseTimeNotRenewed: "etcd, issue 2660"
-        case .leaseAlwaysRenewed: "etcd, issue 9888"
-        case .keepAliveUnconfirmed, .oldLeaderEndsLeases: "etcd, issue 15247"
-        case .olderRevisionInSnapshot: "etcd, issues 13766, 14685 and 17780"
-        case .fullDiskCompacts: "etcd, issue 18667"
-        case .uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime: "Swiftwater itself"
-        case .retentionByWallClock, .ownRetentionApplies, .clockStepNotArchived, .slowLeaderOnTime: "Swiftwater itself"
-        case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: "Swiftwater itself"
-        case .lockWithoutKey, .lockSkipsQueue, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen:
-            "Swiftwater itself"
-        case .slowReaderKept, .stalledReaderSpared, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
-        case .snapshotOutrun, .sharingNotInSnapshot, .heartbeatUnanswered: "Swiftwater itself"
-        case .deltaBaseBeyondVersion, .deltaBaseNotApplied: "Swiftwater itself"
-        case .quotasNotInSnapshot, .quotaOnlyBeforeLog, .lockIndexOutdated, .lateContenderQueues: "Swiftwater itself"
-        case .noReservedShare, .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: "Swiftwater itself"
         }
     }
 }

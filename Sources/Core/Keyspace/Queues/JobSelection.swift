@@ -1,0 +1,126 @@
+import Base
+
+/// What a Take does in one version of the store. Applying it and waiting for it both go by this.
+struct JobSelection {
+    /// The claims of an earlier Take whose response was lost.
+    private(set) var repeated: [Job] = []
+    /// Claims of such a Take whose jobs are gone. Their worker would never end them.
+    private(set) var orphans: [Bytes] = []
+    private(set) var claimed: [(name: Bytes, record: Record)] = []
+    /// These have used up their attempts, and the last one's worker never reported.
+    private(set) var exhausted: [Job] = []
+
+    var isEmpty: Bool { repeated.isEmpty && orphans.isEmpty && claimed.isEmpty && exhausted.isEmpty }
+
+    init(_ take: JobTake, from keys: QueueKeys, in contents: KeyspaceContents) {
+        if let lease = take.lease.grantedID { findLostClaims(of: lease, after: take.after, in: keys, contents) }
+        guard repeated.isEmpty else { return }
+        var room = min(Int(take.most), JobTake.mostClaims)
+        if let lease = take.lease.grantedID {
+            let held = contents.leases.attached.count(under: LeaseTable.key(lease, keys[.claims]))
+            room = min(room, JobTake.mostClaims - held + orphans.count)
+        }
+        if take.limit > 0 { room = min(room, Int(take.limit) - contents.map.count(under: keys[.claims]) + orphans.count) }
+        guard room > 0 else { return }
+        // Most Takes skip no retry, and need not look at more than they can claim.
+        var free = contents.jobs.freeJobs(in: keys, untried: room, retries: room)
+        if free.contains(where: { take.isFinalRetry(after: $0.attempts) }) {
+            free = contents.jobs.freeJobs(in: keys, untried: room, retries: JobTake.mostClaims)
+        }
+        select(from: free, room: room, take, keys, contents)
+    }
+
+    private mutating func findLostClaims(of lease: UInt64, after token: UInt64, in keys: QueueKeys, _ contents: KeyspaceContents) {
+        let prefix = LeaseTable.key(lease, keys[.claims])
+        contents.leases.attached.forEach(after: prefix, modifiedAfter: token) { attachment in
+            guard attachment.key.hasPrefix(prefix), repeated.count + orphans.count < JobTake.mostClaims else { return false }
+            let name = attachment.key.dropping(prefix.count)
+            guard let claim = contents.map.record(for: keys[.claims, name]), claim.created > token else { return true }
+            if let job = contents.job(name, in: keys, claimedBy: claim) { repeated.append(job) } else { orphans.append(name) }
+            return true
+        }
+        // One response at a time bounds the size, and the worker's next Take gets the next one.
+        let oldest = repeated.map(\.token).min()
+        repeated.removeAll { $0.token != oldest }
+    }
+
+    private mutating func select(
+        from free: [JobIndex.FreeJob], room: Int, _ take: JobTake, _ keys: QueueKeys, _ contents: KeyspaceContents
+    ) {
+        var bytes = 0
+        var hasFinalRetry: Bool?
+        for candidate in free where claimed.count < room {
+            let isExhausted = candidate.attempts >= take.attempts
+            let isLimited = !isExhausted && take.isFinalRetry(after: candidate.attempts)
+            if isLimited {
+                let isTaken = hasFinalRetry ?? Self.holdsFinalRetry(take, keys, contents)
+                hasFinalRetry = true
+                if isTaken { continue }
+            }
+            guard let record = contents.map.record(for: keys[.jobs, candidate.name]) else { continue }
+            if bytes > 0, bytes + record.cell.count > JobTake.mostBytes { return }
+            bytes += record.cell.count
+            if isExhausted { exhausted.append(Job(record, named: candidate.name)) } else { claimed.append((candidate.name, record)) }
+        }
+    }
+
+    /// A job that kills its worker spends an attempt of every job on that lease. So no two of them get their last one together.
+    private static func holdsFinalRetry(_ take: JobTake, _ keys: QueueKeys, _ contents: KeyspaceContents) -> Bool {
+        guard let lease = take.lease.grantedID else { return false }
+        let prefix = LeaseTable.key(lease, keys[.claims])
+        return contents.leases.attached.records(under: prefix, most: JobTake.mostClaims).contains { attachment in
+            guard let job = contents.map.record(for: keys[.jobs, attachment.key.dropping(prefix.count)]) else { return false }
+            return job.version > 1 && take.isFinalRetry(after: job.version - 2)
+        }
+    }
+}
+
+extension JobTake {
+    /// Whether the next attempt is a job's last one, and not its first.
+    fileprivate func isFinalRetry(after used: UInt64) -> Bool { used + 1 >= attempts && used > 0 }
+}
+
+extension KeyspaceContents {
+    /// Nil if the job is gone. One that was written again since the claim is another job.
+    func job(_ name: Bytes, in keys: QueueKeys, claimedBy claim: Record) -> Job? {
+        guard let record = map.record(for: keys[.jobs, name]), record.created < claim.created else { return nil }
+        var job = Job(record, named: name)
+        job.token = claim.created
+        job.lease = claim.lease
+        return job
+    }
+}
+
+extension Keyspace {
+    /// What a waiting Take can expect.
+    public enum Prospect: Equatable, Sendable {
+        case nothing
+        /// It would claim or bury so many jobs, for which other Takes compete.
+        case jobs(Int)
+        /// It would fail, or repeat a lost response.
+        case answer
+    }
+
+    public borrowing func prospect(of take: JobTake, from keys: QueueKeys) -> Prospect {
+        let hasLease = take.lease.grantedID.map(contents.leases.isAlive) ?? true
+        guard hasLease, featureLevel >= .queues, !isMirror else { return .answer }
+        let selection = JobSelection(take, from: keys, in: contents)
+        guard selection.repeated.isEmpty, selection.orphans.isEmpty else { return .answer }
+        return selection.isEmpty ? .nothing : .jobs(selection.claimed.count + selection.exhausted.count)
+    }
+
+    /// O(log n).
+    public borrowing func load(of keys: QueueKeys) -> (free: Int, claims: Int) {
+        (contents.jobs.freeCount(in: keys), contents.map.count(under: keys[.claims]))
+    }
+
+    /// Those that still have jobs.
+    public borrowing func queues(changedAfter revision: UInt64) -> [QueueKeys] {
+        var changed: [QueueKeys] = []
+        contents.jobs.forEachQueue(changedAfter: revision) { keys in
+            changed.append(keys)
+            return true
+        }
+        return changed
+    }
+}

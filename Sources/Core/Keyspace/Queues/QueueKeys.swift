@@ -1,0 +1,77 @@
+import Base
+
+/// The keys of one work queue (docs/internals/decisions/queue.md). A job without a claim or a delay is free.
+public struct QueueKeys: Hashable, Sendable {
+    public enum Folder: Int, CaseIterable, Sendable {
+        /// The payload. The key's version, less one, is the number of attempts.
+        case jobs
+        /// On the worker's lease. The revision that created the key is the token.
+        case claims
+        /// On a private lease, with the last error.
+        case delays
+        /// By ID: the job's name.
+        case ids
+        /// A `DeadLetter`.
+        case dead
+
+        private static let markers: [Bytes] = ["/.jobs/", "/.claims/", "/.delays/", "/.ids/", "/.dead/"]
+
+        fileprivate var marker: Bytes { Self.markers[rawValue] }
+    }
+
+    public let name: Bytes
+
+    public init(_ name: Bytes) { self.name = name }
+
+    public var prefix: Bytes { Bytes(joining: [name, "/"]) }
+    public var range: KeyRange { .prefix(prefix) }
+
+    public subscript(folder: Folder, item: Bytes = Bytes()) -> Bytes { Bytes(joining: [name, folder.marker, item]) }
+
+    /// Splits a key at its first folder, since an ID may contain anything. Nil for a key of no queue.
+    public static func parse(_ key: Bytes) -> (keys: QueueKeys, folder: Folder, item: Bytes)? {
+        var start = 0
+        while let offset = key.withUnsafeBytes({ hiddenFolder(in: $0, from: start) }) {
+            let rest = key[offset..<key.count]
+            if let folder = Folder.allCases.first(where: { rest.hasPrefix($0.marker) }) {
+                return (QueueKeys(key[0..<offset]), folder, rest[folder.marker.count..<rest.count])
+            }
+            start = offset + 1
+        }
+        return nil
+    }
+
+    /// The offset of the next "/.", which few keys have.
+    @inline(__always)
+    static func hiddenFolder(in key: UnsafeRawBufferPointer, from start: Int = 0) -> Int? {
+        guard start + 1 < key.count else { return nil }
+        return (start..<key.count - 1).first { key[$0 + 1] == UInt8(ascii: ".") && key[$0] == UInt8(ascii: "/") }
+    }
+}
+
+extension OrderedMap {
+    func count(under prefix: Bytes) -> Int { count(from: prefix, before: KeyRange.prefix(prefix).bounds.end) }
+
+    /// The first records under a prefix whose remainder sorts behind `item`.
+    func records(under prefix: Bytes, after item: Bytes = Bytes(), most: Int) -> [Record] {
+        var found: [Record] = []
+        forEach(after: Bytes(joining: [prefix, item])) { record in
+            guard found.count < most, record.key.hasPrefix(prefix) else { return false }
+            found.append(record)
+            return true
+        }
+        return found
+    }
+}
+
+extension Bytes {
+    func dropping(_ length: Int) -> Bytes { self[length..<count] }
+
+    /// The first bytes. Text is not cut within a character.
+    public func cut(to length: Int) -> Bytes {
+        guard count > length else { return self }
+        var end = length
+        while end > Swift.max(0, length - 4), self[end] & 0xc0 == 0x80 { end -= 1 }
+        return self[0..<end]
+    }
+}
