@@ -211,7 +211,7 @@ struct LineReader {
         case .transact(let transaction):
             let (results, succeeded) = try answer(to: transaction, out)
             return .transaction(results, succeeded: succeeded)
-        case .past: throw Failure(what: "no operation here reads the past")
+        case .past, .queue: throw Failure(what: "no operation here reads the past, or uses a queue")
         case .range: return .range(try page(out))
         case .deleteRange: return .rangeDeleted(try page(out))
         case .put(let put):
