@@ -41,6 +41,14 @@ its command. A command may print lines with an `event`, and ends with a `result`
     transfer       source, target, amount                                       null, once `atomically` has moved the amount
     claim          prefix, key, most                                            whether it set the key, below `most` keys
     leave          prefix, key, least                                           whether it deleted the key, above `least` keys
+    put            queue, value, job?, delay?                                   {"job": its ID, "duplicate": a boolean}
+    counts         queue                                                        {"waiting", "running", "delayed", "dead"}
+    dead           queue                                                        a list of {"job", "payload", "attempt", "error"}
+    retry_job      queue, job                                                   a boolean
+    cancel_job     queue, job                                                   a boolean
+    work           queue, concurrency?, ttl?,    started: job, payload,         null, once the worker has drained
+                   job_timeout?, until_empty?    attempt, token; and see below
+    proceed        target (a worker's id), job                                  null
     describe                                                                    the client and its options in each printable form, as text
     release        target (a command's id)                                      null
     cancel         target                                                       null
@@ -75,6 +83,17 @@ entries. With `in_transaction`, `increment` or `set` is a transaction's only ope
 20 watches on one loop, closes the client on the next, and then runs a third.
 `cancel` is the language's own way to give up: Ctrl-C, a cancelled task, or an abort signal. A command that is cancelled, or that `close`
 ends, may give a result or any error.
+
+A call with a `queue` may have its options: `attempts`, `backoff`, `limit` and `keep`. `put` also works with `in_transaction`, and as a step
+of `atomically`, where its result is null. `release` stops a worker. Its handler prints `started`, and obeys the payload's words in turn:
+
+    hold           waits for a `proceed` of this job, which stays valid. If the library interrupts it, it prints `interrupted` and throws
+    stubborn       as `hold`, but after `interrupted` it goes on waiting, and then obeys the next word
+    fail           throws an error with the message "boom"
+    flaky          as `fail`, in attempts 1 and 2
+    commit         commits an increment of QUEUE-done/ID, and prints `committed`; or prints `commit_failed` with the `reason`, and throws
+    conflict       as `commit`, but the function's first run also increments that key outside the transaction, after its read
+    die            kills the worker's process
 
 The errors are Unavailable, OutcomeUnknown, Refused, Compacted, LockLost, LockTimeout, Cancelled, and Error for any other.
 """

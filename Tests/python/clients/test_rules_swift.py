@@ -4,6 +4,8 @@ import pytest
 import test_client_everyday
 import test_client_pressure
 import test_client_programs
+import test_client_queue
+import test_client_queue_faults
 import test_client_rules
 import test_client_safety
 import test_client_transactions
@@ -16,6 +18,7 @@ db = test_client_rules.db
 suspend = test_client_programs.suspend
 globals().update(scenarios_for("swift", test_client_rules, test_client_safety, test_client_transactions))
 globals().update(scenarios_for("swift", test_client_programs, test_client_pressure, test_client_everyday))
+globals().update(scenarios_for("swift", test_client_queue, test_client_queue_faults))
 
 
 @pytest.fixture(scope="module")

@@ -3,6 +3,7 @@
 import pytest
 import test_client_everyday
 import test_client_programs
+import test_client_queue
 import test_client_rules
 import test_client_safety
 import test_client_transactions
@@ -12,7 +13,7 @@ pytestmark = [pytest.mark.suite(seconds=220, needs=("tsc",), setup=("typescript"
 db = test_client_rules.db
 suspend = test_client_programs.suspend
 globals().update(scenarios_for("typescript", test_client_rules, test_client_safety, test_client_transactions))
-globals().update(scenarios_for("typescript", test_client_programs, test_client_everyday))
+globals().update(scenarios_for("typescript", test_client_programs, test_client_everyday, test_client_queue))
 
 
 @pytest.fixture(scope="module")
