@@ -29,7 +29,7 @@ struct Calls<Content: Printable>: Sendable {
     let command: Command
 
     private var key: String { command.key ?? "" }
-    private var value: Content { Content(json: command.value ?? .string("")) }
+    var value: Content { Content(json: command.value ?? .string("")) }
 
     func perform() async throws -> JSON {
         switch command.op {
@@ -63,6 +63,7 @@ struct Calls<Content: Printable>: Sendable {
                 command.say(event: "registered")
                 for await _ in driver.release(of: command) {}
             }
+        case "put", "counts", "dead", "retry_job", "cancel_job", "work": return try await performOnQueue()
         case "lock": try await hold()
         case "atomically", "transfer", "claim", "leave": return try await store.atomically(transaction)
         default: fatalError("unknown op '\(command.op)'")
@@ -155,6 +156,7 @@ struct Calls<Content: Printable>: Sendable {
             return .integer(try await tx.increment(key, by: command.by ?? 1, ttl: command.timeToLive, min: command.min, max: command.max))
         case "set": try tx.set(key, to: value, expires: command.expiry, keepTTL: command.keepTtl == true)
         case "delete": try tx.delete(key)
+        case "put": try put(in: tx)
         default: fatalError("unknown step '\(command.op)'")
         }
         return .null

@@ -77,6 +77,10 @@ struct Command: Decodable {
     let amount, most, least, limit, times: Int?
     let by, min, max: Int64?
     let `break`, inTransaction, local, keepTtl, detached, nested, again, freeze, stubborn, listed, slow, syncs: Bool?
+    let queue, job: String?
+    let attempts, concurrency: Int?
+    let backoff, keep, delay, jobTimeout: Double?
+    let untilEmpty: Bool?
     let calls, steps: [Command]?
 
     var range: KeyRange { .prefix(prefix ?? "") }

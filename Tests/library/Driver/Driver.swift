@@ -11,6 +11,8 @@ import Tracing
     private let made: Result<Swiftwater, any Error>
     var client: Swiftwater { get throws { try made.get() } }
     let views = Mutex<[Int: @Sendable (_ syncs: Bool) async throws -> JSON]>([:])
+    /// The IDs of the jobs that may proceed, by their `work` command.
+    let proceeding = Mutex<[Int: Set<String>]>([:])
     private let running: Task<Void, any Error>
     private let tasks = Mutex<[Int: Task<Void, Never>]>([:])
     private let releases = Mutex<[Int: AsyncStream<Void>.Continuation]>([:])
@@ -82,6 +84,8 @@ import Tracing
             return .string(text)
         case "release":
             releases.withLock { $0[target] }?.finish()
+        case "proceed":
+            proceeding.withLock { _ = $0[target, default: []].insert(command.job ?? "") }
         case "cancel":
             tasks.withLock { $0[target] }?.cancel()
         case "close":

@@ -71,6 +71,14 @@ extension Library {
                 }
             }
             #expect(try await !instances.exists("eu-1"))
+
+            let packing = try client.scope("shop/", values: .json(Order.self)).queue("packing", attempts: 3)
+            try await packing.put(Order(item: "lamp"), id: "order-1")
+            try await packing.work(concurrency: 8, untilEmpty: true) { job in
+                let counter = "shop/packed/\(job.payload.item)"
+                try await job.commit(in: client) { try await $0.increment(counter) }
+            }
+            #expect(try await client.get("shop/packed/lamp")?.value == "1")
         }
         #expect(printed == ["lamp", "sold out", #"["10.0.0.7:8080"]"#])
 

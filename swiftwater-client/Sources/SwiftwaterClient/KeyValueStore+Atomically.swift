@@ -50,6 +50,7 @@ extension KeyValueStore {
         request.operations = record.writes.sorted { $0.key < $1.key }.map { key, set in
             .with { if let set { $0.set = set } else { $0.deleteRange.key = namespace.join(key).data } }
         }
+        request.operations += record.queueSteps
         guard let fence else {
             // Reads of one revision are serializable without a commit.
             return request.operations.isEmpty ? true : try await transport.transact(request, retry()).succeeded
@@ -73,6 +74,7 @@ struct TransactionRecord {
     var rangeConditions: Set<ProtoComparison> = []
     /// Nil deletes the key.
     var writes: [Key: ProtoSetRequest?] = [:]
+    var queueSteps: [ProtoOperation] = []
     var runningReads = 0
     /// A read failed with OUT_OF_RANGE, whether or not the function passed that error on.
     var hasLostRevision = false

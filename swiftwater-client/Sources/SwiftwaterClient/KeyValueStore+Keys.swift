@@ -84,7 +84,7 @@ extension KeyValueStore {
     }
 
     private func append(_ operation: TypedTransaction<Content>.Operation) async throws -> Int {
-        Int(clamping: try await transport.write(RPC.append, operation.proto(in: namespace).append, retry()).length)
+        Int(clamping: try await transport.write(RPC.append, operation.proto(in: asScope).append, retry()).length)
     }
 
     /// Adds to a counter, and returns the sum. A counter is a signed 64-bit integer in decimal text, and a missing key counts as 0.

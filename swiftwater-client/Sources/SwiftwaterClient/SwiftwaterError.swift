@@ -50,6 +50,8 @@ public struct SwiftwaterError: Error, Hashable, CustomStringConvertible {
         public static let noSpace = Reason(rawValue: "noSpace")
         /// A prefix is at its quota.
         public static let overPrefixQuota = Reason(rawValue: "overPrefixQuota")
+        /// The job was cancelled, or its claim has ended, so its commit wrote nothing. The code is ``Code/failedPrecondition``.
+        public static let claimLost = Reason(rawValue: "claimLost")
         /// The lock was not free during the whole wait. The code is ``Code/unavailable``.
         public static let lockTimeout = Reason(rawValue: "lockTimeout")
         /// The task holds this lock already. The code is ``Code/failedPrecondition``.

@@ -15,7 +15,7 @@ extension KeyValueStore {
         else otherwise: [TypedTransaction<Content>.Operation] = []
     ) async throws -> TypedTransaction<Content> {
         let whole = TypedTransaction.Operation.transact(if: conditions, then: operations, else: otherwise)
-        return try await TypedTransaction(transport.transact(whole.proto(in: namespace).transact, retry()), in: namespace)
+        return try await TypedTransaction(transport.transact(whole.proto(in: asScope).transact, retry()), in: namespace)
     }
 }
 
@@ -49,6 +49,7 @@ public struct TypedTransaction<Content: Sendable>: Sendable, Hashable {
         case appended(length: Int)
         case incremented(to: Int64)
         case deleted(count: Int)
+        case put(JobReceipt)
         case transacted(TypedTransaction)
     }
 
@@ -69,6 +70,7 @@ public struct TypedTransaction<Content: Sendable>: Sendable, Hashable {
             case .append(let append): .appended(length: Int(clamping: append.length))
             case .increment(let increment): .incremented(to: increment.value)
             case .deleteRange(let range): .deleted(count: Int(clamping: range.deleted))
+            case .putJob(let put): .put(JobReceipt(put))
             case .transact(let inner): .transacted(try TypedTransaction(inner, in: namespace))
             default: throw SwiftwaterError(.outcomeUnknown, "the member sent the result of an operation that was not requested")
             }
@@ -85,6 +87,7 @@ public struct TypedTransaction<Content: Sendable>: Sendable, Hashable {
             case appendItem(Key, String)
             case appendBytes(Key, Data)
             case increment(Key, Increment)
+            case queue(QueueStep)
             case transact([TypedCondition<Content>], [Operation], [Operation])
         }
 
@@ -132,13 +135,21 @@ public struct TypedTransaction<Content: Sendable>: Sendable, Hashable {
             Self(kind: .increment(key.asKey, Increment(amount: amount, ttl: ttl, min: min, max: max)))
         }
 
+        /// Adds a job, as ``WorkQueue/put(_:id:delay:)`` does. The queue may come from any scope of the same client.
+        public static func put<Payload>(
+            _ payload: Payload, in queue: WorkQueue<Payload>, id: (any KeyConvertible)? = nil, delay: Duration = .zero
+        ) throws -> Self {
+            Self(kind: .queue(QueueStep(.putJob(try queue.putRequest(payload, id: id, delay: delay)), of: queue.calls)))
+        }
+
         /// A nested transaction. Its conditions see the store as it was before the outermost transaction.
         public static func transact(if conditions: [TypedCondition<Content>], then operations: [Self], else otherwise: [Self] = []) -> Self
         {
             Self(kind: .transact(conditions, operations, otherwise))
         }
 
-        func proto(in namespace: Namespace<Content>) throws -> ProtoOperation {
+        func proto(in scope: Scope<Content>) throws -> ProtoOperation {
+            let namespace = scope.namespace
             var proto = ProtoOperation()
             switch kind {
             case .get(let keys, let limit):
@@ -159,10 +170,12 @@ public struct TypedTransaction<Content: Sendable>: Sendable, Hashable {
                 proto.append.suffix = bytes
             case .increment(let key, let increment):
                 proto.increment = increment.request(for: try namespace.absolute(key))
+            case .queue(let step):
+                proto = try step.proto(for: scope.transport)
             case .transact(let conditions, let operations, let otherwise):
                 proto.transact.compare = try conditions.map { try $0.proto(in: namespace) }
-                proto.transact.operations = try operations.map { try $0.proto(in: namespace) }
-                proto.transact.otherwise = try otherwise.map { try $0.proto(in: namespace) }
+                proto.transact.operations = try operations.map { try $0.proto(in: scope) }
+                proto.transact.otherwise = try otherwise.map { try $0.proto(in: scope) }
             }
             return proto
         }

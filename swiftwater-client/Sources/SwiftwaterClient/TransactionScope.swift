@@ -68,6 +68,18 @@ public final class TypedTransactionScope<Content: Sendable>: Sendable {
         }
     }
 
+    /// Adds a job in the commit, as ``WorkQueue/put(_:id:delay:)`` does. The queue may come from any scope of the same client.
+    public func put<Payload>(_ payload: Payload, in queue: WorkQueue<Payload>, id: (any KeyConvertible)? = nil, delay: Duration = .zero)
+        throws
+    {
+        try add(QueueStep(.putJob(try queue.putRequest(payload, id: id, delay: delay)), of: queue.calls))
+    }
+
+    func add(_ step: QueueStep) throws {
+        let operation = try step.proto(for: scope.transport)
+        try update { $0.queueSteps.append(operation) }
+    }
+
     func end() -> TransactionRecord {
         record.withLock { record in
             record.hasEnded = true

@@ -1,4 +1,4 @@
-// Made by scripts/generate-library-proto from definitions with SHA-256 04bda53dce6950c55ba25880e662940fb19b725d89c79d76ea69e5b0691f9095.
+// Made by scripts/generate-library-proto from definitions with SHA-256 419f906f0f9dc1f9e043dbd40fb2cd18c6d70c7acb26fee780c0230fd512f8e7.
 // DO NOT EDIT.
 // swift-format-ignore-file
 // swiftlint:disable all
@@ -1013,6 +1013,30 @@ package nonisolated struct ProtoOperation: Sendable {
     set {request = .increment(newValue)}
   }
 
+  package var putJob: ProtoPutJobRequest {
+    get {
+      if case .putJob(let v)? = request {return v}
+      return ProtoPutJobRequest()
+    }
+    set {request = .putJob(newValue)}
+  }
+
+  package var finishJobs: ProtoFinishJobsRequest {
+    get {
+      if case .finishJobs(let v)? = request {return v}
+      return ProtoFinishJobsRequest()
+    }
+    set {request = .finishJobs(newValue)}
+  }
+
+  package var cancelJob: ProtoCancelJobRequest {
+    get {
+      if case .cancelJob(let v)? = request {return v}
+      return ProtoCancelJobRequest()
+    }
+    set {request = .cancelJob(newValue)}
+  }
+
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
   package nonisolated enum OneOf_Request: Equatable, Sendable {
@@ -1027,6 +1051,9 @@ package nonisolated struct ProtoOperation: Sendable {
     case range(ProtoRangeRequest)
     case deleteRange(ProtoDeleteRangeRequest)
     case increment(ProtoIncrementRequest)
+    case putJob(ProtoPutJobRequest)
+    case finishJobs(ProtoFinishJobsRequest)
+    case cancelJob(ProtoCancelJobRequest)
 
   }
 
@@ -1144,6 +1171,30 @@ package nonisolated struct ProtoOperationResult: Sendable {
     set {response = .increment(newValue)}
   }
 
+  package var putJob: ProtoPutJobResponse {
+    get {
+      if case .putJob(let v)? = response {return v}
+      return ProtoPutJobResponse()
+    }
+    set {response = .putJob(newValue)}
+  }
+
+  package var finishJobs: ProtoFinishJobsResponse {
+    get {
+      if case .finishJobs(let v)? = response {return v}
+      return ProtoFinishJobsResponse()
+    }
+    set {response = .finishJobs(newValue)}
+  }
+
+  package var cancelJob: ProtoCancelJobResponse {
+    get {
+      if case .cancelJob(let v)? = response {return v}
+      return ProtoCancelJobResponse()
+    }
+    set {response = .cancelJob(newValue)}
+  }
+
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
   package nonisolated enum OneOf_Response: Equatable, Sendable {
@@ -1158,8 +1209,182 @@ package nonisolated struct ProtoOperationResult: Sendable {
     case range(ProtoRangeResponse)
     case deleteRange(ProtoDeleteRangeResponse)
     case increment(ProtoIncrementResponse)
+    case putJob(ProtoPutJobResponse)
+    case finishJobs(ProtoFinishJobsResponse)
+    case cancelJob(ProtoCancelJobResponse)
 
   }
+
+  package init() {}
+}
+
+package nonisolated struct ProtoPutJobRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var queue: Data = Data()
+
+  package var payload: Data = Data()
+
+  package var id: Data = Data()
+
+  package var delayMs: UInt64 = 0
+
+  package var requestID: ProtoRequestId {
+    get {_requestID ?? ProtoRequestId()}
+    set {_requestID = newValue}
+  }
+  /// Returns true if `requestID` has been explicitly set.
+  package var hasRequestID: Bool {self._requestID != nil}
+  /// Clears the value of `requestID`. Subsequent reads from it will return its default value.
+  package mutating func clearRequestID() {self._requestID = nil}
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+
+  fileprivate var _requestID: ProtoRequestId? = nil
+}
+
+package nonisolated struct ProtoPutJobResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var id: Data = Data()
+
+  package var duplicate: Bool = false
+
+  package var revision: UInt64 = 0
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoFinishJobsRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var queue: Data = Data()
+
+  package var jobs: [ProtoJobResult] = []
+
+  package var attempts: UInt32 = 0
+
+  package var backoff: ProtoFinishJobsRequest.OneOf_Backoff? = nil
+
+  package var backoffMs: UInt64 {
+    get {
+      if case .backoffMs(let v)? = backoff {return v}
+      return 0
+    }
+    set {backoff = .backoffMs(newValue)}
+  }
+
+  package var keepMs: UInt64 = 0
+
+  package var requestID: ProtoRequestId {
+    get {_requestID ?? ProtoRequestId()}
+    set {_requestID = newValue}
+  }
+  /// Returns true if `requestID` has been explicitly set.
+  package var hasRequestID: Bool {self._requestID != nil}
+  /// Clears the value of `requestID`. Subsequent reads from it will return its default value.
+  package mutating func clearRequestID() {self._requestID = nil}
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package nonisolated enum OneOf_Backoff: Equatable, Sendable {
+    case backoffMs(UInt64)
+
+  }
+
+  package init() {}
+
+  fileprivate var _requestID: ProtoRequestId? = nil
+}
+
+package nonisolated struct ProtoJobResult: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var name: Data = Data()
+
+  package var token: UInt64 = 0
+
+  package var failure: ProtoJobResult.OneOf_Failure? = nil
+
+  package var error: String {
+    get {
+      if case .error(let v)? = failure {return v}
+      return String()
+    }
+    set {failure = .error(newValue)}
+  }
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package nonisolated enum OneOf_Failure: Equatable, Sendable {
+    case error(String)
+
+  }
+
+  package init() {}
+}
+
+package nonisolated struct ProtoFinishJobsResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var lost: [Data] = []
+
+  package var revision: UInt64 = 0
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoCancelJobRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var queue: Data = Data()
+
+  package var id: Data = Data()
+
+  package var requestID: ProtoRequestId {
+    get {_requestID ?? ProtoRequestId()}
+    set {_requestID = newValue}
+  }
+  /// Returns true if `requestID` has been explicitly set.
+  package var hasRequestID: Bool {self._requestID != nil}
+  /// Clears the value of `requestID`. Subsequent reads from it will return its default value.
+  package mutating func clearRequestID() {self._requestID = nil}
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+
+  fileprivate var _requestID: ProtoRequestId? = nil
+}
+
+package nonisolated struct ProtoCancelJobResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var cancelled: Bool = false
+
+  package var revision: UInt64 = 0
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
 
   package init() {}
 }
@@ -1231,6 +1456,14 @@ package nonisolated struct ProtoGatheredCall: Sendable {
     set {request = .increment(newValue)}
   }
 
+  package var putJob: ProtoPutJobRequest {
+    get {
+      if case .putJob(let v)? = request {return v}
+      return ProtoPutJobRequest()
+    }
+    set {request = .putJob(newValue)}
+  }
+
   package var traceparent: String = String()
 
   package var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -1242,6 +1475,7 @@ package nonisolated struct ProtoGatheredCall: Sendable {
     case append(ProtoAppendRequest)
     case transact(ProtoTransactRequest)
     case increment(ProtoIncrementRequest)
+    case putJob(ProtoPutJobRequest)
 
   }
 
@@ -1323,6 +1557,14 @@ package nonisolated struct ProtoGatheredResult: Sendable {
     set {response = .increment(newValue)}
   }
 
+  package var putJob: ProtoPutJobResponse {
+    get {
+      if case .putJob(let v)? = response {return v}
+      return ProtoPutJobResponse()
+    }
+    set {response = .putJob(newValue)}
+  }
+
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
   package nonisolated enum OneOf_Response: Equatable, Sendable {
@@ -1333,6 +1575,7 @@ package nonisolated struct ProtoGatheredResult: Sendable {
     case append(ProtoAppendResponse)
     case transact(ProtoTransactResponse)
     case increment(ProtoIncrementResponse)
+    case putJob(ProtoPutJobResponse)
 
   }
 
@@ -1923,6 +2166,224 @@ package nonisolated struct ProtoLockResponse: Sendable {
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
   package init() {}
+}
+
+package nonisolated struct ProtoJob: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var name: Data = Data()
+
+  package var id: Data = Data()
+
+  package var payload: Data = Data()
+
+  package var attempt: UInt64 = 0
+
+  package var token: UInt64 = 0
+
+  package var lease: UInt64 = 0
+
+  package var error: String = String()
+
+  package var size: UInt64 = 0
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoTakeJobsRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var queue: Data = Data()
+
+  package var lease: UInt64 = 0
+
+  package var ttlMs: UInt64 = 0
+
+  package var most: UInt32 = 0
+
+  package var after: UInt64 = 0
+
+  package var attempts: UInt32 = 0
+
+  package var limit: UInt32 = 0
+
+  package var waitMs: UInt64 = 0
+
+  package var onlyRepeat: Bool = false
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoTakeJobsResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var jobs: [ProtoJob] = []
+
+  package var revision: UInt64 = 0
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoRetryJobRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var queue: Data = Data()
+
+  package var id: Data = Data()
+
+  package var requestID: ProtoRequestId {
+    get {_requestID ?? ProtoRequestId()}
+    set {_requestID = newValue}
+  }
+  /// Returns true if `requestID` has been explicitly set.
+  package var hasRequestID: Bool {self._requestID != nil}
+  /// Clears the value of `requestID`. Subsequent reads from it will return its default value.
+  package mutating func clearRequestID() {self._requestID = nil}
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+
+  fileprivate var _requestID: ProtoRequestId? = nil
+}
+
+package nonisolated struct ProtoRetryJobResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var retried: Bool = false
+
+  package var revision: UInt64 = 0
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoQueueCounts: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var queue: Data = Data()
+
+  package var waiting: UInt64 = 0
+
+  package var running: UInt64 = 0
+
+  package var delayed: UInt64 = 0
+
+  package var dead: UInt64 = 0
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct ProtoShowQueueRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var queue: Data = Data()
+
+  package var state: ProtoShowQueueRequest.State = .none
+
+  package var startAfter: Data = Data()
+
+  package var limit: UInt32 = 0
+
+  package var preview: Bool = false
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package nonisolated enum State: SwiftProtobuf.Enum, Swift.CaseIterable {
+    package typealias RawValue = Int
+    case none // = 0
+    case waiting // = 1
+    case running // = 2
+    case delayed // = 3
+    case dead // = 4
+    case UNRECOGNIZED(Int)
+
+    package init() {
+      self = .none
+    }
+
+    package init?(rawValue: Int) {
+      switch rawValue {
+      case 0: self = .none
+      case 1: self = .waiting
+      case 2: self = .running
+      case 3: self = .delayed
+      case 4: self = .dead
+      default: self = .UNRECOGNIZED(rawValue)
+      }
+    }
+
+    package var rawValue: Int {
+      switch self {
+      case .none: return 0
+      case .waiting: return 1
+      case .running: return 2
+      case .delayed: return 3
+      case .dead: return 4
+      case .UNRECOGNIZED(let i): return i
+      }
+    }
+
+    // The compiler won't synthesize support with the UNRECOGNIZED case.
+    package static let allCases: [ProtoShowQueueRequest.State] = [
+      .none,
+      .waiting,
+      .running,
+      .delayed,
+      .dead,
+    ]
+
+  }
+
+  package init() {}
+}
+
+package nonisolated struct ProtoShowQueueResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var counts: ProtoQueueCounts {
+    get {_counts ?? ProtoQueueCounts()}
+    set {_counts = newValue}
+  }
+  /// Returns true if `counts` has been explicitly set.
+  package var hasCounts: Bool {self._counts != nil}
+  /// Clears the value of `counts`. Subsequent reads from it will return its default value.
+  package mutating func clearCounts() {self._counts = nil}
+
+  package var jobs: [ProtoJob] = []
+
+  package var next: Data = Data()
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+
+  fileprivate var _counts: ProtoQueueCounts? = nil
 }
 
 package nonisolated struct ProtoOpenSessionRequest: Sendable {
@@ -3459,7 +3920,7 @@ nonisolated extension ProtoKeySpan: SwiftProtobuf.Message, SwiftProtobuf._Messag
 
 nonisolated extension ProtoOperation: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".Operation"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ping\0\u{1}get\0\u{1}set\0\u{1}strlen\0\u{1}delete\0\u{1}append\0\u{1}keys\0\u{1}transact\0\u{1}range\0\u{3}delete_range\0\u{1}increment\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ping\0\u{1}get\0\u{1}set\0\u{1}strlen\0\u{1}delete\0\u{1}append\0\u{1}keys\0\u{1}transact\0\u{1}range\0\u{3}delete_range\0\u{1}increment\0\u{3}put_job\0\u{3}finish_jobs\0\u{4}\u{3}cancel_job\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -3610,6 +4071,45 @@ nonisolated extension ProtoOperation: SwiftProtobuf.Message, SwiftProtobuf._Mess
           self.request = .increment(v)
         }
       }()
+      case 12: try {
+        var v: ProtoPutJobRequest?
+        var hadOneofValue = false
+        if let current = self.request {
+          hadOneofValue = true
+          if case .putJob(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.request = .putJob(v)
+        }
+      }()
+      case 13: try {
+        var v: ProtoFinishJobsRequest?
+        var hadOneofValue = false
+        if let current = self.request {
+          hadOneofValue = true
+          if case .finishJobs(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.request = .finishJobs(v)
+        }
+      }()
+      case 16: try {
+        var v: ProtoCancelJobRequest?
+        var hadOneofValue = false
+        if let current = self.request {
+          hadOneofValue = true
+          if case .cancelJob(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.request = .cancelJob(v)
+        }
+      }()
       default: break
       }
     }
@@ -3665,6 +4165,18 @@ nonisolated extension ProtoOperation: SwiftProtobuf.Message, SwiftProtobuf._Mess
       guard case .increment(let v)? = self.request else { preconditionFailure() }
       try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
     }()
+    case .putJob?: try {
+      guard case .putJob(let v)? = self.request else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 12)
+    }()
+    case .finishJobs?: try {
+      guard case .finishJobs(let v)? = self.request else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 13)
+    }()
+    case .cancelJob?: try {
+      guard case .cancelJob(let v)? = self.request else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 16)
+    }()
     case nil: break
     }
     try unknownFields.traverse(visitor: &visitor)
@@ -3719,7 +4231,7 @@ nonisolated extension ProtoTransactResponse: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension ProtoOperationResult: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".OperationResult"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ping\0\u{1}get\0\u{1}set\0\u{1}strlen\0\u{1}delete\0\u{1}append\0\u{1}keys\0\u{1}transact\0\u{1}range\0\u{3}delete_range\0\u{1}increment\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ping\0\u{1}get\0\u{1}set\0\u{1}strlen\0\u{1}delete\0\u{1}append\0\u{1}keys\0\u{1}transact\0\u{1}range\0\u{3}delete_range\0\u{1}increment\0\u{3}put_job\0\u{3}finish_jobs\0\u{4}\u{3}cancel_job\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -3870,6 +4382,45 @@ nonisolated extension ProtoOperationResult: SwiftProtobuf.Message, SwiftProtobuf
           self.response = .increment(v)
         }
       }()
+      case 12: try {
+        var v: ProtoPutJobResponse?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .putJob(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .putJob(v)
+        }
+      }()
+      case 13: try {
+        var v: ProtoFinishJobsResponse?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .finishJobs(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .finishJobs(v)
+        }
+      }()
+      case 16: try {
+        var v: ProtoCancelJobResponse?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .cancelJob(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .cancelJob(v)
+        }
+      }()
       default: break
       }
     }
@@ -3925,6 +4476,18 @@ nonisolated extension ProtoOperationResult: SwiftProtobuf.Message, SwiftProtobuf
       guard case .increment(let v)? = self.response else { preconditionFailure() }
       try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
     }()
+    case .putJob?: try {
+      guard case .putJob(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 12)
+    }()
+    case .finishJobs?: try {
+      guard case .finishJobs(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 13)
+    }()
+    case .cancelJob?: try {
+      guard case .cancelJob(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 16)
+    }()
     case nil: break
     }
     try unknownFields.traverse(visitor: &visitor)
@@ -3932,6 +4495,331 @@ nonisolated extension ProtoOperationResult: SwiftProtobuf.Message, SwiftProtobuf
 
   package static func ==(lhs: ProtoOperationResult, rhs: ProtoOperationResult) -> Bool {
     if lhs.response != rhs.response {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoPutJobRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".PutJobRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}queue\0\u{1}payload\0\u{1}id\0\u{3}delay_ms\0\u{4}\u{4}request_id\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.queue) }()
+      case 2: try { try decoder.decodeSingularBytesField(value: &self.payload) }()
+      case 3: try { try decoder.decodeSingularBytesField(value: &self.id) }()
+      case 4: try { try decoder.decodeSingularUInt64Field(value: &self.delayMs) }()
+      case 8: try { try decoder.decodeSingularMessageField(value: &self._requestID) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.queue.isEmpty {
+      try visitor.visitSingularBytesField(value: self.queue, fieldNumber: 1)
+    }
+    if !self.payload.isEmpty {
+      try visitor.visitSingularBytesField(value: self.payload, fieldNumber: 2)
+    }
+    if !self.id.isEmpty {
+      try visitor.visitSingularBytesField(value: self.id, fieldNumber: 3)
+    }
+    if self.delayMs != 0 {
+      try visitor.visitSingularUInt64Field(value: self.delayMs, fieldNumber: 4)
+    }
+    try { if let v = self._requestID {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 8)
+    } }()
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoPutJobRequest, rhs: ProtoPutJobRequest) -> Bool {
+    if lhs.queue != rhs.queue {return false}
+    if lhs.payload != rhs.payload {return false}
+    if lhs.id != rhs.id {return false}
+    if lhs.delayMs != rhs.delayMs {return false}
+    if lhs._requestID != rhs._requestID {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoPutJobResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".PutJobResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}duplicate\0\u{1}revision\0\u{b}header\0\u{c}\u{f}\u{1}")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.id) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.duplicate) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.revision) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.id.isEmpty {
+      try visitor.visitSingularBytesField(value: self.id, fieldNumber: 1)
+    }
+    if self.duplicate != false {
+      try visitor.visitSingularBoolField(value: self.duplicate, fieldNumber: 2)
+    }
+    if self.revision != 0 {
+      try visitor.visitSingularUInt64Field(value: self.revision, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoPutJobResponse, rhs: ProtoPutJobResponse) -> Bool {
+    if lhs.id != rhs.id {return false}
+    if lhs.duplicate != rhs.duplicate {return false}
+    if lhs.revision != rhs.revision {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoFinishJobsRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".FinishJobsRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}queue\0\u{1}jobs\0\u{1}attempts\0\u{3}backoff_ms\0\u{3}keep_ms\0\u{4}\u{3}request_id\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.queue) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.jobs) }()
+      case 3: try { try decoder.decodeSingularUInt32Field(value: &self.attempts) }()
+      case 4: try {
+        var v: UInt64?
+        try decoder.decodeSingularUInt64Field(value: &v)
+        if let v = v {
+          if self.backoff != nil {try decoder.handleConflictingOneOf()}
+          self.backoff = .backoffMs(v)
+        }
+      }()
+      case 5: try { try decoder.decodeSingularUInt64Field(value: &self.keepMs) }()
+      case 8: try { try decoder.decodeSingularMessageField(value: &self._requestID) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.queue.isEmpty {
+      try visitor.visitSingularBytesField(value: self.queue, fieldNumber: 1)
+    }
+    if !self.jobs.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.jobs, fieldNumber: 2)
+    }
+    if self.attempts != 0 {
+      try visitor.visitSingularUInt32Field(value: self.attempts, fieldNumber: 3)
+    }
+    try { if case .backoffMs(let v)? = self.backoff {
+      try visitor.visitSingularUInt64Field(value: v, fieldNumber: 4)
+    } }()
+    if self.keepMs != 0 {
+      try visitor.visitSingularUInt64Field(value: self.keepMs, fieldNumber: 5)
+    }
+    try { if let v = self._requestID {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 8)
+    } }()
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoFinishJobsRequest, rhs: ProtoFinishJobsRequest) -> Bool {
+    if lhs.queue != rhs.queue {return false}
+    if lhs.jobs != rhs.jobs {return false}
+    if lhs.attempts != rhs.attempts {return false}
+    if lhs.backoff != rhs.backoff {return false}
+    if lhs.keepMs != rhs.keepMs {return false}
+    if lhs._requestID != rhs._requestID {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoJobResult: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".JobResult"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}token\0\u{1}error\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.token) }()
+      case 3: try {
+        var v: String?
+        try decoder.decodeSingularStringField(value: &v)
+        if let v = v {
+          if self.failure != nil {try decoder.handleConflictingOneOf()}
+          self.failure = .error(v)
+        }
+      }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.name.isEmpty {
+      try visitor.visitSingularBytesField(value: self.name, fieldNumber: 1)
+    }
+    if self.token != 0 {
+      try visitor.visitSingularUInt64Field(value: self.token, fieldNumber: 2)
+    }
+    try { if case .error(let v)? = self.failure {
+      try visitor.visitSingularStringField(value: v, fieldNumber: 3)
+    } }()
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoJobResult, rhs: ProtoJobResult) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.token != rhs.token {return false}
+    if lhs.failure != rhs.failure {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoFinishJobsResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".FinishJobsResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}lost\0\u{1}revision\0\u{b}header\0\u{c}\u{f}\u{1}")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedBytesField(value: &self.lost) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.revision) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.lost.isEmpty {
+      try visitor.visitRepeatedBytesField(value: self.lost, fieldNumber: 1)
+    }
+    if self.revision != 0 {
+      try visitor.visitSingularUInt64Field(value: self.revision, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoFinishJobsResponse, rhs: ProtoFinishJobsResponse) -> Bool {
+    if lhs.lost != rhs.lost {return false}
+    if lhs.revision != rhs.revision {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoCancelJobRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".CancelJobRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}queue\0\u{1}id\0\u{4}\u{6}request_id\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.queue) }()
+      case 2: try { try decoder.decodeSingularBytesField(value: &self.id) }()
+      case 8: try { try decoder.decodeSingularMessageField(value: &self._requestID) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.queue.isEmpty {
+      try visitor.visitSingularBytesField(value: self.queue, fieldNumber: 1)
+    }
+    if !self.id.isEmpty {
+      try visitor.visitSingularBytesField(value: self.id, fieldNumber: 2)
+    }
+    try { if let v = self._requestID {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 8)
+    } }()
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoCancelJobRequest, rhs: ProtoCancelJobRequest) -> Bool {
+    if lhs.queue != rhs.queue {return false}
+    if lhs.id != rhs.id {return false}
+    if lhs._requestID != rhs._requestID {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoCancelJobResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".CancelJobResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cancelled\0\u{1}revision\0\u{b}header\0\u{c}\u{f}\u{1}")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBoolField(value: &self.cancelled) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.revision) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.cancelled != false {
+      try visitor.visitSingularBoolField(value: self.cancelled, fieldNumber: 1)
+    }
+    if self.revision != 0 {
+      try visitor.visitSingularUInt64Field(value: self.revision, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoCancelJobResponse, rhs: ProtoCancelJobResponse) -> Bool {
+    if lhs.cancelled != rhs.cancelled {return false}
+    if lhs.revision != rhs.revision {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -3969,7 +4857,7 @@ nonisolated extension ProtoGatherRequest: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension ProtoGatheredCall: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".GatheredCall"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\u{2}get\0\u{1}set\0\u{1}strlen\0\u{2}\u{2}append\0\u{2}\u{2}transact\0\u{2}\u{3}increment\0\u{2}\u{3}traceparent\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\u{2}get\0\u{1}set\0\u{1}strlen\0\u{2}\u{2}append\0\u{2}\u{2}transact\0\u{2}\u{3}increment\0\u{3}put_job\0\u{2}\u{2}traceparent\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -4055,6 +4943,19 @@ nonisolated extension ProtoGatheredCall: SwiftProtobuf.Message, SwiftProtobuf._M
           self.request = .increment(v)
         }
       }()
+      case 12: try {
+        var v: ProtoPutJobRequest?
+        var hadOneofValue = false
+        if let current = self.request {
+          hadOneofValue = true
+          if case .putJob(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.request = .putJob(v)
+        }
+      }()
       case 14: try { try decoder.decodeSingularStringField(value: &self.traceparent) }()
       default: break
       }
@@ -4090,6 +4991,10 @@ nonisolated extension ProtoGatheredCall: SwiftProtobuf.Message, SwiftProtobuf._M
     case .increment?: try {
       guard case .increment(let v)? = self.request else { preconditionFailure() }
       try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
+    }()
+    case .putJob?: try {
+      guard case .putJob(let v)? = self.request else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 12)
     }()
     case nil: break
     }
@@ -4139,7 +5044,7 @@ nonisolated extension ProtoGatherResponse: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ProtoGatheredResult: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = _protobuf_package + ".GatheredResult"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}error\0\u{1}get\0\u{1}set\0\u{1}strlen\0\u{2}\u{2}append\0\u{2}\u{2}transact\0\u{2}\u{3}increment\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}error\0\u{1}get\0\u{1}set\0\u{1}strlen\0\u{2}\u{2}append\0\u{2}\u{2}transact\0\u{2}\u{3}increment\0\u{3}put_job\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -4238,6 +5143,19 @@ nonisolated extension ProtoGatheredResult: SwiftProtobuf.Message, SwiftProtobuf.
           self.response = .increment(v)
         }
       }()
+      case 12: try {
+        var v: ProtoPutJobResponse?
+        var hadOneofValue = false
+        if let current = self.response {
+          hadOneofValue = true
+          if case .putJob(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.response = .putJob(v)
+        }
+      }()
       default: break
       }
     }
@@ -4276,6 +5194,10 @@ nonisolated extension ProtoGatheredResult: SwiftProtobuf.Message, SwiftProtobuf.
     case .increment?: try {
       guard case .increment(let v)? = self.response else { preconditionFailure() }
       try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
+    }()
+    case .putJob?: try {
+      guard case .putJob(let v)? = self.response else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 12)
     }()
     case nil: break
     }
@@ -5396,6 +6318,403 @@ nonisolated extension ProtoLockResponse: SwiftProtobuf.Message, SwiftProtobuf._M
     if lhs.clusterID != rhs.clusterID {return false}
     if lhs.blockingKey != rhs.blockingKey {return false}
     if lhs.obstacle != rhs.obstacle {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoJob: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".Job"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}id\0\u{1}payload\0\u{1}attempt\0\u{1}token\0\u{1}lease\0\u{1}error\0\u{1}size\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularBytesField(value: &self.id) }()
+      case 3: try { try decoder.decodeSingularBytesField(value: &self.payload) }()
+      case 4: try { try decoder.decodeSingularUInt64Field(value: &self.attempt) }()
+      case 5: try { try decoder.decodeSingularUInt64Field(value: &self.token) }()
+      case 6: try { try decoder.decodeSingularUInt64Field(value: &self.lease) }()
+      case 7: try { try decoder.decodeSingularStringField(value: &self.error) }()
+      case 8: try { try decoder.decodeSingularUInt64Field(value: &self.size) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularBytesField(value: self.name, fieldNumber: 1)
+    }
+    if !self.id.isEmpty {
+      try visitor.visitSingularBytesField(value: self.id, fieldNumber: 2)
+    }
+    if !self.payload.isEmpty {
+      try visitor.visitSingularBytesField(value: self.payload, fieldNumber: 3)
+    }
+    if self.attempt != 0 {
+      try visitor.visitSingularUInt64Field(value: self.attempt, fieldNumber: 4)
+    }
+    if self.token != 0 {
+      try visitor.visitSingularUInt64Field(value: self.token, fieldNumber: 5)
+    }
+    if self.lease != 0 {
+      try visitor.visitSingularUInt64Field(value: self.lease, fieldNumber: 6)
+    }
+    if !self.error.isEmpty {
+      try visitor.visitSingularStringField(value: self.error, fieldNumber: 7)
+    }
+    if self.size != 0 {
+      try visitor.visitSingularUInt64Field(value: self.size, fieldNumber: 8)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoJob, rhs: ProtoJob) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.id != rhs.id {return false}
+    if lhs.payload != rhs.payload {return false}
+    if lhs.attempt != rhs.attempt {return false}
+    if lhs.token != rhs.token {return false}
+    if lhs.lease != rhs.lease {return false}
+    if lhs.error != rhs.error {return false}
+    if lhs.size != rhs.size {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoTakeJobsRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".TakeJobsRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}queue\0\u{1}lease\0\u{3}ttl_ms\0\u{1}most\0\u{1}after\0\u{1}attempts\0\u{1}limit\0\u{4}\u{2}wait_ms\0\u{3}only_repeat\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.queue) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.lease) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.ttlMs) }()
+      case 4: try { try decoder.decodeSingularUInt32Field(value: &self.most) }()
+      case 5: try { try decoder.decodeSingularUInt64Field(value: &self.after) }()
+      case 6: try { try decoder.decodeSingularUInt32Field(value: &self.attempts) }()
+      case 7: try { try decoder.decodeSingularUInt32Field(value: &self.limit) }()
+      case 9: try { try decoder.decodeSingularUInt64Field(value: &self.waitMs) }()
+      case 10: try { try decoder.decodeSingularBoolField(value: &self.onlyRepeat) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.queue.isEmpty {
+      try visitor.visitSingularBytesField(value: self.queue, fieldNumber: 1)
+    }
+    if self.lease != 0 {
+      try visitor.visitSingularUInt64Field(value: self.lease, fieldNumber: 2)
+    }
+    if self.ttlMs != 0 {
+      try visitor.visitSingularUInt64Field(value: self.ttlMs, fieldNumber: 3)
+    }
+    if self.most != 0 {
+      try visitor.visitSingularUInt32Field(value: self.most, fieldNumber: 4)
+    }
+    if self.after != 0 {
+      try visitor.visitSingularUInt64Field(value: self.after, fieldNumber: 5)
+    }
+    if self.attempts != 0 {
+      try visitor.visitSingularUInt32Field(value: self.attempts, fieldNumber: 6)
+    }
+    if self.limit != 0 {
+      try visitor.visitSingularUInt32Field(value: self.limit, fieldNumber: 7)
+    }
+    if self.waitMs != 0 {
+      try visitor.visitSingularUInt64Field(value: self.waitMs, fieldNumber: 9)
+    }
+    if self.onlyRepeat != false {
+      try visitor.visitSingularBoolField(value: self.onlyRepeat, fieldNumber: 10)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoTakeJobsRequest, rhs: ProtoTakeJobsRequest) -> Bool {
+    if lhs.queue != rhs.queue {return false}
+    if lhs.lease != rhs.lease {return false}
+    if lhs.ttlMs != rhs.ttlMs {return false}
+    if lhs.most != rhs.most {return false}
+    if lhs.after != rhs.after {return false}
+    if lhs.attempts != rhs.attempts {return false}
+    if lhs.limit != rhs.limit {return false}
+    if lhs.waitMs != rhs.waitMs {return false}
+    if lhs.onlyRepeat != rhs.onlyRepeat {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoTakeJobsResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".TakeJobsResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}jobs\0\u{1}revision\0\u{b}header\0\u{c}\u{f}\u{1}")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.jobs) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.revision) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.jobs.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.jobs, fieldNumber: 1)
+    }
+    if self.revision != 0 {
+      try visitor.visitSingularUInt64Field(value: self.revision, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoTakeJobsResponse, rhs: ProtoTakeJobsResponse) -> Bool {
+    if lhs.jobs != rhs.jobs {return false}
+    if lhs.revision != rhs.revision {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoRetryJobRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".RetryJobRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}queue\0\u{1}id\0\u{4}\u{6}request_id\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.queue) }()
+      case 2: try { try decoder.decodeSingularBytesField(value: &self.id) }()
+      case 8: try { try decoder.decodeSingularMessageField(value: &self._requestID) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.queue.isEmpty {
+      try visitor.visitSingularBytesField(value: self.queue, fieldNumber: 1)
+    }
+    if !self.id.isEmpty {
+      try visitor.visitSingularBytesField(value: self.id, fieldNumber: 2)
+    }
+    try { if let v = self._requestID {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 8)
+    } }()
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoRetryJobRequest, rhs: ProtoRetryJobRequest) -> Bool {
+    if lhs.queue != rhs.queue {return false}
+    if lhs.id != rhs.id {return false}
+    if lhs._requestID != rhs._requestID {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoRetryJobResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".RetryJobResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}retried\0\u{1}revision\0\u{b}header\0\u{c}\u{f}\u{1}")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBoolField(value: &self.retried) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.revision) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.retried != false {
+      try visitor.visitSingularBoolField(value: self.retried, fieldNumber: 1)
+    }
+    if self.revision != 0 {
+      try visitor.visitSingularUInt64Field(value: self.revision, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoRetryJobResponse, rhs: ProtoRetryJobResponse) -> Bool {
+    if lhs.retried != rhs.retried {return false}
+    if lhs.revision != rhs.revision {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoQueueCounts: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".QueueCounts"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}queue\0\u{1}waiting\0\u{1}running\0\u{1}delayed\0\u{1}dead\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.queue) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.waiting) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.running) }()
+      case 4: try { try decoder.decodeSingularUInt64Field(value: &self.delayed) }()
+      case 5: try { try decoder.decodeSingularUInt64Field(value: &self.dead) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.queue.isEmpty {
+      try visitor.visitSingularBytesField(value: self.queue, fieldNumber: 1)
+    }
+    if self.waiting != 0 {
+      try visitor.visitSingularUInt64Field(value: self.waiting, fieldNumber: 2)
+    }
+    if self.running != 0 {
+      try visitor.visitSingularUInt64Field(value: self.running, fieldNumber: 3)
+    }
+    if self.delayed != 0 {
+      try visitor.visitSingularUInt64Field(value: self.delayed, fieldNumber: 4)
+    }
+    if self.dead != 0 {
+      try visitor.visitSingularUInt64Field(value: self.dead, fieldNumber: 5)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoQueueCounts, rhs: ProtoQueueCounts) -> Bool {
+    if lhs.queue != rhs.queue {return false}
+    if lhs.waiting != rhs.waiting {return false}
+    if lhs.running != rhs.running {return false}
+    if lhs.delayed != rhs.delayed {return false}
+    if lhs.dead != rhs.dead {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoShowQueueRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".ShowQueueRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}queue\0\u{1}state\0\u{3}start_after\0\u{1}limit\0\u{1}preview\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularBytesField(value: &self.queue) }()
+      case 2: try { try decoder.decodeSingularEnumField(value: &self.state) }()
+      case 3: try { try decoder.decodeSingularBytesField(value: &self.startAfter) }()
+      case 4: try { try decoder.decodeSingularUInt32Field(value: &self.limit) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.preview) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.queue.isEmpty {
+      try visitor.visitSingularBytesField(value: self.queue, fieldNumber: 1)
+    }
+    if self.state != .none {
+      try visitor.visitSingularEnumField(value: self.state, fieldNumber: 2)
+    }
+    if !self.startAfter.isEmpty {
+      try visitor.visitSingularBytesField(value: self.startAfter, fieldNumber: 3)
+    }
+    if self.limit != 0 {
+      try visitor.visitSingularUInt32Field(value: self.limit, fieldNumber: 4)
+    }
+    if self.preview != false {
+      try visitor.visitSingularBoolField(value: self.preview, fieldNumber: 5)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoShowQueueRequest, rhs: ProtoShowQueueRequest) -> Bool {
+    if lhs.queue != rhs.queue {return false}
+    if lhs.state != rhs.state {return false}
+    if lhs.startAfter != rhs.startAfter {return false}
+    if lhs.limit != rhs.limit {return false}
+    if lhs.preview != rhs.preview {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ProtoShowQueueRequest.State: SwiftProtobuf._ProtoNameProviding {
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0NONE\0\u{1}WAITING\0\u{1}RUNNING\0\u{1}DELAYED\0\u{1}DEAD\0")
+}
+
+nonisolated extension ProtoShowQueueResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = _protobuf_package + ".ShowQueueResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}counts\0\u{1}jobs\0\u{1}next\0\u{b}header\0\u{c}\u{f}\u{1}")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularMessageField(value: &self._counts) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.jobs) }()
+      case 3: try { try decoder.decodeSingularBytesField(value: &self.next) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    try { if let v = self._counts {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+    } }()
+    if !self.jobs.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.jobs, fieldNumber: 2)
+    }
+    if !self.next.isEmpty {
+      try visitor.visitSingularBytesField(value: self.next, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: ProtoShowQueueResponse, rhs: ProtoShowQueueResponse) -> Bool {
+    if lhs._counts != rhs._counts {return false}
+    if lhs.jobs != rhs.jobs {return false}
+    if lhs.next != rhs.next {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

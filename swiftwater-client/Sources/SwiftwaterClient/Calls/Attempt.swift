@@ -109,6 +109,30 @@ final class Attempt: Sendable {
         return try await wait(for: call.response)
     }
 
+    /// A call for which the member waits. It ends with its caller, so that the member does not act for a caller that has gone.
+    func longPoll<Request, Response>(_ method: RPC.Method<Request, Response>, _ request: Request) async throws -> Response {
+        let response = Promise<Response>()
+        let call = connection.start(method, metadata: metadata(adding: trace), timeout: timeout, isLongPoll: true) { [self] in
+            guard willSend() else { throw CancellationError() }
+            return request
+        } then: { [self] result in
+            switch result {
+            case .success(let answer):
+                noteAnswer()
+                response.succeed(answer)
+            case .failure(let status):
+                if !isAbandoned { fail(response, with: status) }
+            }
+        }
+        do {
+            return try await wait(for: response)
+        } catch {
+            call.cancel()
+            await call.value
+            throw error
+        }
+    }
+
     /// A stream has no deadline after its first message, but fails when the member is silent. `receive` runs on the library's thread,
     /// and its time does not count as silence.
     func stream<Request, Response>(

@@ -95,12 +95,15 @@ final class Connection: Sendable {
     }
 
     /// Starts a call with one response on the library's thread. gRPC's own timeout would need one of Swift's threads.
+    ///
+    /// A long poll does not keep a silent connection open: its request is small, and the member answers pings meanwhile.
+    @discardableResult
     func start<Request, Response>(
-        _ method: RPC.Method<Request, Response>, metadata: Metadata, timeout: Duration,
+        _ method: RPC.Method<Request, Response>, metadata: Metadata, timeout: Duration, isLongPoll: Bool = false,
         request: @escaping @Sendable () throws -> Request, then finish: @escaping @Sendable (Result<Response, RPCError>) -> Void
-    ) {
+    ) -> Task<Void, Never> {
         let alarm = Mutex<Alarm?>(nil)
-        state.unaryCalls.add(1, ordering: .relaxed)
+        if !isLongPoll { state.unaryCalls.add(1, ordering: .relaxed) }
         let task = spawn {
             var metadata = metadata
             metadata.addString(timeout.asHeader, forKey: "grpc-timeout")
@@ -112,10 +115,11 @@ final class Connection: Sendable {
                 result.withLock { $0 = .failure(Task.isCancelled ? .silence : RPCError(status: error)) }
             }
             alarm.withLock { $0 }?.cancel()
-            self.state.unaryCalls.subtract(1, ordering: .relaxed)
+            if !isLongPoll { self.state.unaryCalls.subtract(1, ordering: .relaxed) }
             finish(result.withLock { $0 })
         }
         alarm.withLock { $0 = Alarm(at: .now + timeout) { task.cancel() } }
+        return task
     }
 }
 

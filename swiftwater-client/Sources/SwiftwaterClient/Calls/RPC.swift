@@ -34,7 +34,7 @@ enum RPC {
         "KV", "Increment", gathering: .init(pack: { .increment($0) }, unpack: { $0.increment }))
     static let range = Method<ProtoRangeRequest, ProtoRangeResponse>("KV", "Range")
     static let transact = Method<ProtoTransactRequest, ProtoTransactResponse>(
-        "KV", "Transact", gathering: .init(pack: { $0.isConditionalSet ? .transact($0) : nil }, unpack: { $0.transact }))
+        "KV", "Transact", gathering: .init(pack: { $0.hasSmallResult ? .transact($0) : nil }, unpack: { $0.transact }))
     static let gather = Method<ProtoGatherRequest, ProtoGatherResponse>("KV", "Gather")
     static let progress = Method<ProtoProgressRequest, ProtoProgressResponse>("KV", "Progress")
     static let watch = Method<ProtoWatchRequest, ProtoWatchResponse>("KV", "Watch")
@@ -45,6 +45,13 @@ enum RPC {
     static let expiry = Method<ProtoExpiryRequest, ProtoExpiryResponse>("Lease", "Expiry")
     static let contend = Method<ProtoContendRequest, ProtoLockResponse>("Lease", "Contend")
     static let lock = Method<ProtoLockRequest, ProtoLockResponse>("Lease", "Lock")
+    static let putJob = Method<ProtoPutJobRequest, ProtoPutJobResponse>(
+        "Queue", "Put", gathering: .init(pack: { .putJob($0) }, unpack: { $0.putJob }))
+    static let takeJobs = Method<ProtoTakeJobsRequest, ProtoTakeJobsResponse>("Queue", "Take")
+    static let finishJobs = Method<ProtoFinishJobsRequest, ProtoFinishJobsResponse>("Queue", "Finish")
+    static let cancelJob = Method<ProtoCancelJobRequest, ProtoCancelJobResponse>("Queue", "Cancel")
+    static let retryJob = Method<ProtoRetryJobRequest, ProtoRetryJobResponse>("Queue", "Retry")
+    static let showQueue = Method<ProtoShowQueueRequest, ProtoShowQueueResponse>("Queue", "Show")
     static let openSession = Method<ProtoOpenSessionRequest, ProtoOpenSessionResponse>("Cluster", "OpenSession")
     static let signIn = Method<ProtoSignInRequest, ProtoSignInResponse>("Auth", "SignIn")
 }
@@ -60,11 +67,21 @@ extension ProtoAppendRequest: WriteRequest {}
 extension ProtoIncrementRequest: WriteRequest {}
 extension ProtoTransactRequest: WriteRequest {}
 extension ProtoContendRequest: WriteRequest {}
+extension ProtoPutJobRequest: WriteRequest {}
+extension ProtoFinishJobsRequest: WriteRequest {}
+extension ProtoCancelJobRequest: WriteRequest {}
+extension ProtoRetryJobRequest: WriteRequest {}
 
 extension ProtoTransactRequest {
-    fileprivate var isConditionalSet: Bool {
-        guard operations.count == 1, otherwise.isEmpty, case .set = operations[0].request else { return false }
-        return true
+    /// The rule of `GatheredCall` in kv.proto. The library never asks for a previous value in a transaction.
+    fileprivate var hasSmallResult: Bool {
+        guard !operations.isEmpty, otherwise.isEmpty else { return false }
+        return operations.allSatisfy { operation in
+            switch operation.request {
+            case .set, .deleteRange, .increment, .putJob, .finishJobs: true
+            default: false
+            }
+        }
     }
 }
 
@@ -79,6 +96,7 @@ extension ProtoGatheredCall.OneOf_Request {
         case .set(let set):
             return framing + set.key.count + set.value.data.count + set.value.list.items.reduce(0) { $0 + $1.utf8.count + 4 }
         case .append(let append): return framing + append.key.count + append.suffix.count + append.item.utf8.count
+        case .putJob(let put): return framing + put.queue.count + put.id.count + put.payload.count
         case .transact(let transact): return framing + ((try? transact.serializedBytes() as [UInt8])?.count ?? 0)
         }
     }

@@ -23,14 +23,16 @@ final class KeptLease: Sendable {
     /// A new leader gives every lease its full time to live, so a revocation is worth repeating through an outage.
     private static let revocationTimeout = Duration.seconds(300)
 
-    /// The client chooses the ID, so it can revoke a lease whose grant it did not hear of. Below 2^53, the ID survives JSON.
-    let lease = Lease(id: .random(in: 1..<1 << 53))
+    let lease: Lease
     let ttl: Duration
     let transport: Transport
     private let state = Mutex(State())
 
     /// The caller must call `end` or `revoke`.
-    init(ttl: Duration, _ transport: Transport) throws {
+    ///
+    /// The client chooses a new lease's ID, so it can revoke a lease whose grant it did not hear of. Below 2^53, the ID survives JSON.
+    init(_ lease: Lease = Lease(id: .random(in: 1..<1 << 53)), ttl: Duration, _ transport: Transport) throws {
+        self.lease = lease
         self.ttl = ttl
         self.transport = transport
         try transport.lifecycle.add(self)
