@@ -3,7 +3,7 @@ import { type Connection, SIGN_IN } from "./connection.js";
 import { Dialer } from "./dialer.js";
 import { LeaseLost, Refused, SwiftwaterError, Unavailable } from "./errors.js";
 import { Gatherer } from "./gather.js";
-import { Queue } from "./queue.js";
+import { Limiter } from "./limiter.js";
 import { Failure, Retry } from "./retry.js";
 import { Session } from "./session.js";
 import { parseEndpoints, parseToken, type Settings } from "./settings.js";
@@ -68,9 +68,9 @@ export class Transport {
   readonly #token = new Shared((retry) => this.#signIn(retry));
   readonly #session = new Shared((retry) => this.#openSession(retry));
   readonly #releases = new Shared((retry) => this.#openSession(retry));
-  readonly #reads = new Queue();
+  readonly #reads = new Limiter();
   /** These must not wait behind reads that find no quorum. */
-  readonly #localReads = new Queue();
+  readonly #localReads = new Limiter();
   #pendingWrites = 0;
   #onDrained = ignore;
 

@@ -5,7 +5,7 @@ import { ignore } from "./waiting.js";
 const LIMIT = 1024;
 
 /** Lets a burst of calls wait its turn in the client, in order of arrival. */
-export class Queue {
+export class Limiter {
   #running = 0;
   readonly #waiting = new Set<() => void>();
   /** A set's iterator also visits later additions. It is never advanced beyond the last one. */
