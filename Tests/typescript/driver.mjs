@@ -92,7 +92,62 @@ async function watch(db, { id, prefix, from, listed }, options) {
   }
 }
 
+const queueOf = (db, { queue, attempts, backoff, limit, keep }) => db.queue(queue, { attempts, backoff, limit, keep });
+const putOptionsOf = ({ job, delay }) => ({ id: job, delay });
+
+/** Lets a job of a worker proceed, also before it waits. */
+function permitOf(worker, job) {
+  const { permits } = commands.get(worker);
+  if (!permits.has(job)) permits.set(job, new AbortController());
+  return permits.get(job);
+}
+
+async function work(db, command, { signal }) {
+  const { id, queue, concurrency, ttl, job_timeout: jobTimeout, until_empty: untilEmpty } = command;
+  Object.assign(commands.get(id), { permits: new Map(), release: () => commands.get(id).controller.abort() });
+  async function wait(job, isStubborn) {
+    const permit = permitOf(id, job.id).signal;
+    await Promise.race([untilAborted(permit), untilAborted(job.signal)]);
+    if (!job.signal.aborted) return;
+    say(id, { event: "interrupted", job: job.id });
+    if (!isStubborn) throw job.signal.reason;
+    await untilAborted(permit);
+  }
+  async function commit(job, body) {
+    await job
+      .commit((tx) => body(tx, `${queue}-done/${job.id}`))
+      .catch((error) => {
+        say(id, { event: "commit_failed", job: job.id, reason: error.reason ?? "" });
+        throw error;
+      });
+    say(id, { event: "committed", job: job.id });
+  }
+  function conflict(job) {
+    let runs = 0;
+    return commit(job, async (tx, key) => {
+      const count = Number((await tx.get(key)) ?? 0);
+      if (++runs === 1) await db.increment(key);
+      tx.set(key, command.values === "json" ? count + 1 : String(count + 1));
+    });
+  }
+  const words = {
+    hold: (job) => wait(job, false),
+    stubborn: (job) => wait(job, true),
+    fail: () => Promise.reject(new Error("boom")),
+    flaky: (job) => job.attempt <= 2 && words.fail(),
+    commit: (job) => commit(job, (tx, key) => tx.increment(key)),
+    conflict,
+    die: () => process.kill(process.pid, "SIGKILL"),
+  };
+  async function handler(job) {
+    say(id, { event: "started", job: job.id, payload: job.payload, attempt: job.attempt, token: job.token });
+    for (const word of String(job.payload).split(" ")) if (Object.hasOwn(words, word)) await words[word](job);
+  }
+  await queueOf(db, command).work(handler, { concurrency, ttl, jobTimeout, untilEmpty, signal });
+}
+
 const steps = {
+  put: (tx, step, db) => tx.put(queueOf(db, step), step.value, putOptionsOf(step)),
   get: (tx, { key }) => tx.get(key),
   get_many: (tx, { keys }) => tx.getMany(keys),
   set: (tx, step) => tx.set(step.key, step.value, expiryOf(step)),
@@ -101,10 +156,10 @@ const steps = {
 };
 
 const transactions = {
-  async atomically(tx, command) {
+  async atomically(tx, command, db) {
     const results = [];
     for (const step of command.steps) {
-      const result = steps[step.op](tx, step);
+      const result = steps[step.op](tx, step, db);
       if (step.detached) Promise.resolve(result).catch(() => {});
       results.push(await (step.detached ? sleep(200) : result));
     }
@@ -145,6 +200,23 @@ const operations = {
   lock: hold,
   view: follow,
   watch,
+  work,
+  proceed: (_, { target, job }) => permitOf(target, job).abort(),
+  counts: (db, command, options) => queueOf(db, command).counts(options),
+  retry_job: (db, command, options) => queueOf(db, command).retry(command.job, options),
+  cancel_job: (db, command, options) => queueOf(db, command).cancel(command.job, options),
+  async put(db, command, options) {
+    const queue = queueOf(db, command);
+    const { id, duplicate } = command.in_transaction
+      ? (await db.transact([txn.put(queue, command.value, putOptionsOf(command))], options)).results[0]
+      : await queue.put(command.value, { ...putOptionsOf(command), ...options });
+    return { job: id, duplicate };
+  },
+  async dead(db, command, options) {
+    const letters = [];
+    for await (const { id, ...letter } of queueOf(db, command).dead(options)) letters.push({ job: id, ...letter });
+    return letters;
+  },
   async range(db, { prefix, start_after, limit }, options) {
     return (await db.range(prefix, { startAfter: start_after, limit, ...options })).map(({ key, value }) => [key, value]);
   },
@@ -181,7 +253,7 @@ const operations = {
 function perform(command, signal) {
   const { op, scope = [], values, timeout } = command;
   const db = scope.reduce((outer, prefix, depth) => outer.scope(prefix, depth === scope.length - 1 ? { values } : {}), client);
-  if (op in transactions) return db.atomically((tx) => transactions[op](tx, command), { signal, timeout });
+  if (op in transactions) return db.atomically((tx) => transactions[op](tx, command, db), { signal, timeout });
   return operations[op](db, command, { signal, timeout });
 }
 

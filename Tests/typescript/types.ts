@@ -1,6 +1,6 @@
 // This file is only compiled. It pins the types of a scope's arguments and results.
 
-import type { Change, Entry, Scope, Transaction, TransactionResult, Tx, Value, View } from "swiftwater";
+import type { Change, DeadJob, Entry, Job, PutResult, Queue, Scope, Transaction, TransactionResult, Tx, Value, View } from "swiftwater";
 import { Client, txn } from "swiftwater";
 
 type Order = { total: number; status: "open" | "paid" };
@@ -55,6 +55,31 @@ await orders.transact([txn.set("k", "text")]);
 await db.transact([txn.set("k", 5)]);
 // @ts-expect-error
 await orders.close();
+
+// A queue's payloads follow its scope, or a narrower type. A commit has the scope's values.
+const shipping = orders.queue("shipping", { attempts: 3, limit: 2 });
+const mail = db.scope("app/", { values: "json" }).queue<{ to: string }>("mail");
+exactly<Queue<Order>>()(shipping);
+exactly<PutResult>()(await files.queue("images").put(new Uint8Array(1), { id: "a", delay: 1 }));
+exactly<[number, PutResult]>()((await text.transact([txn.set("k", "v"), txn.put(mail, { to: "ada" })])).results);
+exactly<[PutResult]>()((await db.transact([txn.put(db.queue("plain"), "text")])).results);
+for await (const letter of shipping.dead()) exactly<DeadJob<Order>>()(letter);
+await mail.work((job) => exactly<Job<{ to: string }, unknown>>()(job), { concurrency: 8, signal: AbortSignal.abort() });
+await shipping.work(async ({ payload, commit }) => {
+  exactly<Order>()(payload);
+  exactly<Order | undefined>()(await commit((tx) => tx.get("k")));
+  await commit((tx) => tx.put(shipping, { total: 1, status: "paid" }));
+});
+// @ts-expect-error
+await mail.put({ to: 5 });
+// @ts-expect-error
+txn.put(mail, {});
+// @ts-expect-error
+await db.atomically((tx) => tx.put(shipping, { total: 1, status: "lost" }));
+// @ts-expect-error
+txn.put("mail", "text");
+// @ts-expect-error
+text.queue<number>("numbers");
 
 // The client itself takes any mix of values, and all its transactions have one type of result.
 const writes = [txn.set("a", "text")];

@@ -8,10 +8,11 @@ import { encodeExpiry, type SetOptions, type WireExpiry } from "./expiry.js";
 import type { Input } from "./formats.js";
 import type { Page } from "./listing.js";
 import type { Namespace } from "./namespace.js";
+import type { Payload, PutOptions, Queue } from "./queue.js";
 import { Snapshot } from "./snapshot.js";
-import { encodeCondition, TRANSACT } from "./transact.js";
+import { encodeCondition, TRANSACT, writeTransaction } from "./transact.js";
 import type { Transport } from "./transport.js";
-import type { Condition } from "./txn.js";
+import { type Condition, put } from "./txn.js";
 import type { Data, Entry, Keys, TextKeys, Value, WireValue } from "./values.js";
 import { asStored, asText, bounds, bytes, decodeKey, encodeBytes, encodeKeys, textKeys, toWire } from "./values.js";
 import { backoff, type CallOptions, sleep } from "./waiting.js";
@@ -31,6 +32,8 @@ export interface Tx<V = Value> {
   delete(key: Data): void;
   /** Reads a counter, and writes the sum, which it returns. An existing key keeps its lease. */
   increment(key: Data, by?: number, options?: IncrementOptions): Promise<number>;
+  /** Adds a job when the transaction commits. The queue may be of any scope of the same client. */
+  put<P, W>(queue: Queue<P, W>, payload: Payload<P>, options?: PutOptions): void;
 }
 
 type Pair<V> = Pick<Entry<V>, "key" | "value">;
@@ -49,6 +52,8 @@ class Attempt<V> implements Tx<V> {
   readonly #options: CallOptions;
   readonly #snapshot: Snapshot;
   readonly #writes = new Map<string, Write>();
+  /** The steps of queues, which follow the writes. */
+  readonly #jobSteps: object[];
   /** They hold as long as nothing that was read has changed. */
   readonly #conditions = new Map<string, object>();
   #pendingReads = 0;
@@ -57,7 +62,8 @@ class Attempt<V> implements Tx<V> {
   #hasEnded = false;
   #wasUsedLate = false;
 
-  constructor(transport: Transport, space: Namespace<V>, options: CallOptions) {
+  constructor(transport: Transport, space: Namespace<V>, options: CallOptions, finish?: object) {
+    this.#jobSteps = finish ? [finish] : [];
     this.#transport = transport;
     this.#space = space;
     this.#options = options;
@@ -127,6 +133,11 @@ class Attempt<V> implements Tx<V> {
     return sum;
   }
 
+  put<P, W>(queue: Queue<P, W>, payload: Payload<P>, ...rest: Last<PutOptions>): void {
+    this.#checkOpen();
+    this.#jobSteps.push(put(queue, payload, ...rest));
+  }
+
   /** Gives undefined if the function must run again. */
   async run<T>(body: (tx: Tx<V>) => T | Promise<T>, fence?: object): Promise<{ result: T } | undefined> {
     let result: T;
@@ -150,19 +161,18 @@ class Attempt<V> implements Tx<V> {
   async #commit(fence?: object): Promise<boolean> {
     const transport = this.#transport;
     // Reads of one revision are serializable without a commit.
-    const isReadOnly = this.#writes.size === 0;
+    const isReadOnly = this.#writes.size === 0 && this.#jobSteps.length === 0;
     if (isReadOnly && !fence) return true;
     const operations = Array.from(this.#writes, ([id, { value, expiry }]) => {
       const key = encodeBytes(keyOf(id));
       // Unlike `delete`, `delete_range` does not send the value back.
       return value ? { set: { key, value, ...expiry } } : { delete_range: { key } };
     });
-    const guarded = { compare: [...this.#conditions.values()], operations };
-    const write = (request: object) => transport.write<Commit>(TRANSACT, request, transport.retry(this.#options, "write"));
-    if (!fence) return (await write(guarded)).succeeded;
+    const guarded = { compare: [...this.#conditions.values()], operations: [...operations, ...this.#jobSteps] };
+    if (!fence) return (await writeTransaction<Commit>(transport, guarded, this.#options)).succeeded;
     const { succeeded, results } = isReadOnly
       ? await transport.read<Commit>(TRANSACT, { compare: [fence] }, transport.retry(this.#options))
-      : await write({ compare: [fence], operations: [{ transact: guarded }] });
+      : await writeTransaction<Commit>(transport, { compare: [fence], operations: [{ transact: guarded }] }, this.#options);
     if (!succeeded) throw new LockLost("the fence failed, so the transaction wrote nothing: the lock was lost or released");
     return isReadOnly || results[0]?.transact?.succeeded === true;
   }
@@ -208,11 +218,13 @@ class Attempt<V> implements Tx<V> {
   }
 }
 
+/** `finish` is a step that ends a job with the same commit. */
 export async function atomically<V, T>(
   transport: Transport,
   space: Namespace<V>,
   body: (tx: Tx<V>) => T | Promise<T>,
   { fence, ...options }: AtomicOptions,
+  finish?: object,
 ): Promise<T> {
   if (typeof body !== "function") throw new TypeError("atomically: the first argument must be a function");
   const condition = fence && encodeCondition(space, fence);
@@ -221,7 +233,7 @@ export async function atomically<V, T>(
   for (let runs = 1; ; runs++) {
     options.signal?.throwIfAborted();
     transport.closing.throwIfAborted();
-    const committed = await new Attempt(transport, space, options).run(body, condition);
+    const committed = await new Attempt(transport, space, options, finish).run(body, condition);
     if (committed) return committed.result;
     await sleep(Math.min(Math.random() * backoff(runs), deadline - now()), options.signal, transport.closing);
     if (now() >= deadline) {

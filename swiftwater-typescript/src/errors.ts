@@ -53,3 +53,6 @@ export class LockLost extends SwiftwaterError {}
 
 /** The lock was not free within the wait. */
 export class LockTimeout extends SwiftwaterError {}
+
+/** A job's handler has run for longer than its worker's `jobTimeout`. */
+export class JobTimeout extends SwiftwaterError {}

@@ -9,6 +9,7 @@ import { onAbort } from "./waiting.js";
 
 const GATHER = "/v1/kv/gather";
 const NAMES = new Map(["get", "strlen", "set", "append", "increment", "transact"].map((name) => [`/v1/kv/${name}`, name]));
+NAMES.set("/v1/queue/put", "put_job");
 // Calls share a request only within a lane: that of the writes, or of one consistency. A response waits for its slowest call.
 const WRITES = "WRITES";
 // With larger batches, the client and the member would take turns instead of working at the same time.

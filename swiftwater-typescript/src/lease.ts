@@ -14,10 +14,12 @@ const LONGEST_RENEWAL_PAUSE = 3_600_000;
 
 type Term = { ttl_ms: number };
 
+// The client chooses the ID, so that it can repeat or revoke a grant that was never answered. With 53 bits, it survives a double.
+const randomID = () => randomBytes(8).readBigUInt64BE() >> 11n || 1n;
+
 /** A lease that is renewed in the background, and keeps the process alive, until it is revoked or lost. */
 export class Lease {
-  // The client chooses the ID, so that it can repeat or revoke a grant that was never answered. With 53 bits, it survives a double.
-  readonly id = randomBytes(8).readBigUInt64BE() >> 11n || 1n;
+  readonly id: bigint;
   readonly #transport: Transport;
   readonly #ttl: number;
   readonly #lost = punctualController();
@@ -27,16 +29,18 @@ export class Lease {
   #creation: Retry | undefined;
   #release: Promise<boolean> | undefined;
 
-  private constructor(transport: Transport, ttl: number) {
+  private constructor(transport: Transport, ttl: number, id = randomID()) {
+    this.id = id;
     this.#transport = transport;
     this.#ttl = milliseconds(ttl);
   }
 
   /** @internal */
-  static async grant(transport: Transport, ttl: number, options: CallOptions): Promise<Lease> {
+  static async grant(transport: Transport, ttl: number, options: CallOptions, { failsOnRate = false } = {}): Promise<Lease> {
     const lease = new Lease(transport, ttl);
     const id = String(lease.id);
     await lease.#create(options, async (retry) => {
+      retry.failsOnRate = failsOnRate;
       const { ttl_ms } = await transport.read<Term>("/v1/lease/grant", { id, ttl_ms: lease.#ttl }, retry).catch((error) => {
         if (error instanceof Refused && error.code === "ALREADY_EXISTS") return transport.call<Term>("/v1/lease/keep-alive", { id }, retry);
         throw error;
@@ -57,6 +61,14 @@ export class Lease {
       return retry.firstSentAt;
     });
     return [lease, response as T];
+  }
+
+  /** @internal Keeps a lease alive that the cluster has granted after `since`, a time of `bootTime`. */
+  static adopt(transport: Transport, ttl: number, id: bigint, since: number): Lease {
+    const lease = new Lease(transport, ttl, id);
+    transport.cleanups.add(lease.#revokeAtClose);
+    lease.#noteRenewal(since);
+    return lease;
   }
 
   /** Aborts with `LeaseLost` when the lease expires, another client revokes it, or no renewal has succeeded for its time to live. */

@@ -61,6 +61,8 @@ export class Retry {
   mayGather = false;
   /** The caller has another way, so a member that does not know the call ends it at once. */
   isOptional = false;
+  /** The caller has another way, so a refusal for a rate ends the call. */
+  failsOnRate = false;
   /** The call gets one attempt, and only on this connection. */
   pinned: Connection | undefined;
   traceparent: string | undefined;
@@ -104,6 +106,7 @@ export class Retry {
     if (mayBeApplied) this.isInDoubt = true;
     // A short deadline says nothing about the member. The connection adds up such waits.
     if (code === "LATE") return "stay";
+    if (this.failsOnRate && failure.reason === "rateLimited") throw new Refused(message, "RESOURCE_EXHAUSTED", failure.reason);
     // Each member enforces a rate by itself, so moving on would evade it. But a member may have no room for a waiter for hours.
     if (code === "OVERLOADED") return this.kind === "wait" && failure.reason !== "rateLimited" ? "leave" : "stay";
     // Without this, a slow link would never finish an attempt.

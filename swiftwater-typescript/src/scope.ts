@@ -3,6 +3,7 @@ import { FORMATS, type Input } from "./formats.js";
 import { Lease } from "./lease.js";
 import type { Lock, LockOptions } from "./lock.js";
 import type { Namespace } from "./namespace.js";
+import { Queue, type QueueOptions } from "./queue.js";
 import { type Registration, register } from "./registration.js";
 import { Store } from "./store.js";
 import { CLEANUP_LIMIT, type Transport } from "./transport.js";
@@ -63,6 +64,11 @@ export class Scope<V = Value> extends Store<V> {
   async register(key: Data, value: Input<V>, ttl = 10, ...rest: Last): Promise<Registration> {
     const options = optionsOf("register", rest, ...CALL);
     return register(this.#transport, this.#space.key(key), this.#space.encode(value), ttl, options);
+  }
+
+  /** A work queue, whose keys are under `name/`. Payloads are stored as this scope's values. `P` is not checked against them. */
+  queue<P extends V = V>(name: Data, ...rest: Last<QueueOptions>): Queue<P, V> {
+    return new Queue(this.#transport, this.#space, name, optionsOf("queue", rest, "attempts", "backoff", "limit", "keep"));
   }
 
   /** Waits for a lock, in order of arrival. Locks are not reentrant. The signal ends only the wait. */

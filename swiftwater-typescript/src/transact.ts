@@ -3,16 +3,23 @@
 import type { Input } from "./formats.js";
 import { type Namespace, setDecoded } from "./namespace.js";
 import type { Transport } from "./transport.js";
-import type { Condition, Operation, RangeOperation } from "./txn.js";
-import { type Entry, encodeBytes, encodeKeys, type TextKeys, type Value, type WireEntry, type WireValue } from "./values.js";
+import type { Condition, Operation, PutOperation, RangeOperation } from "./txn.js";
+import type { Entry, TextKeys, Value, WireBytes, WireEntry, WireValue } from "./values.js";
+import { decodeKey, encodeBytes, encodeKeys } from "./values.js";
 import type { CallOptions } from "./waiting.js";
 
 export const TRANSACT = "/v1/kv/transact";
 const READS = ["get", "strlen", "range"];
-const WRITES = ["set", "delete", "delete_range", "append", "increment"];
+const WRITES = ["set", "delete", "delete_range", "append", "increment", "put_job"];
+const JOB_STEPS = ["put_job", "finish_jobs"];
+const GATHERED = ["set", "delete_range", "increment", ...JOB_STEPS];
 
 /** Any operation for a scope with values of type `V`. */
-export type Step<V = Value> = Operation<Input<V>> | RangeOperation;
+export type Step<V = Value> = Operation<Input<V>> | RangeOperation | PutOperation;
+
+/** With `duplicate`, the ID was in use, and nothing was added. */
+export type PutResult = { id: string; duplicate: boolean };
+export type WirePut = { id: WireBytes; duplicate: boolean };
 
 export interface Transaction<V = Value, Otherwise = readonly Operation<Input<V>>[]> extends CallOptions {
   when?: readonly Condition<Input<V>>[];
@@ -27,17 +34,33 @@ export interface TransactionResult<Results = (Value | number | undefined)[], Suc
   results: Results;
 }
 
-type Result<V, S> = S extends RangeOperation ? Entry<V>[] : S extends { get: object } | { delete: object } ? V | undefined : number;
+type Result<V, S> = S extends PutOperation ? PutResult : KeyResult<V, S>;
+type KeyResult<V, S> = S extends RangeOperation ? Entry<V>[] : S extends { get: object } | { delete: object } ? V | undefined : number;
 type Branch<V, Steps, Succeeded> = TransactionResult<{ -readonly [I in keyof Steps]: Result<V, Steps[I]> }, Succeeded>;
 
-/** The result of each operation has its own type, unless the values are untyped and no operation is a range. */
+/** The result of each operation has its own type, unless the values are untyped and no operation is a range or a put. */
 export type Outcome<V, Then, Otherwise = never> = [V, Value, Then | Otherwise] extends [Value, V, readonly Operation<unknown>[]]
   ? TransactionResult
   : Branch<V, Then, true> | ([Otherwise] extends [never] ? never : Branch<V, Otherwise, false>);
 
 type Fields = { key: string; keys: TextKeys; value?: unknown; limit?: number; startAfter?: string };
-type Answer = { value?: WireValue; previous?: WireValue; entries?: WireEntry[]; length: number; count: number };
+type Answer = { value?: WireValue; previous?: WireValue; entries?: WireEntry[]; length: number; count: number } & WirePut;
 type Response = { succeeded: boolean; revision: number; results: Record<string, Answer>[] };
+
+export const decodePut = ({ id, duplicate }: WirePut): PutResult => ({ id: decodeKey(id), duplicate });
+
+/** A member that knows jobs also gathers transactions with small results. An older one would return them unserved. */
+export function writeTransaction<T>(
+  transport: Transport,
+  request: { compare?: object[] | undefined; operations: object[]; otherwise?: object[] },
+  options: CallOptions,
+): Promise<T> {
+  const names = request.operations.flatMap(Object.keys);
+  const isSmall = !request.otherwise?.length && names.every((name) => GATHERED.includes(name));
+  const retry = transport.retry(options, "write");
+  retry.mayGather = isSmall && names.some((name) => JOB_STEPS.includes(name));
+  return transport.write(TRANSACT, request, retry);
+}
 
 export function encodeCondition(space: Namespace<unknown>, condition: Condition): object {
   if (typeof condition?.key !== "string") throw new TypeError("transact: make each condition with txn, such as txn.absent(key)");
@@ -57,6 +80,7 @@ function parse(step: unknown): [name: string, fields: Fields] {
 }
 
 function encodeStep(space: Namespace<unknown>, [name, fields]: [string, Fields]): object {
+  if (name === "put_job") return { put_job: fields };
   if (name === "range" || name === "delete_range") {
     const { keys, limit, startAfter } = fields;
     const after = startAfter === undefined ? undefined : encodeBytes(space.key(startAfter));
@@ -78,6 +102,8 @@ function decodeResult(space: Namespace<unknown>, name: string, key: string, answ
       return answer.count;
     case "increment":
       return answer.value;
+    case "put_job":
+      return decodePut(answer);
     default:
       return answer.length;
   }
@@ -99,7 +125,7 @@ export async function transact(
   const isReadOnly = [...steps, ...otherwise].every(([name]) => READS.includes(name));
   const response = isReadOnly
     ? await transport.read<Response>(TRANSACT, request, transport.retry(options))
-    : await transport.write<Response>(TRANSACT, request, transport.retry(options, "write"));
+    : await writeTransaction<Response>(transport, request, options);
   const { succeeded, revision } = response;
   // The transaction is committed by now, so a value that does not decode must not fail it.
   const results: unknown[] = [];

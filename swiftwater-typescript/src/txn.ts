@@ -5,6 +5,7 @@ import { type Last, optionsOf, refuseExtra } from "./arguments.js";
 import { encodeIncrement, type IncrementOptions } from "./counter.js";
 import { encodeExpiry, type SetOptions } from "./expiry.js";
 import type { Page } from "./listing.js";
+import type { Payload, PutOptions, Queue } from "./queue.js";
 import { asText, type Data, deletedKeys, encodeBytes, encodeItem, type Keys, type NewValue, type TextKeys, textKeys } from "./values.js";
 
 export type { Expiry, SetOptions } from "./expiry.js";
@@ -17,6 +18,7 @@ export type Relation = keyof typeof RELATIONS;
 export type Condition<W = any> = { key: string; relation: string; value?: W; isAbsolute?: boolean };
 export type SetOperation<W> = { set: { key: string; value: W } };
 export type RangeOperation = { range: { keys: TextKeys; limit: number | undefined; startAfter: string | undefined } };
+export type PutOperation = { put_job: object };
 /** `W` is the type of the values that it stores. */
 export type Operation<W = NewValue> =
   | { get: { key: string } }
@@ -85,6 +87,12 @@ export function deleteRange(keys: Keys, ...rest: []): { delete_range: { keys: Te
 export function increment(key: Data, by = 1, ...rest: Last<IncrementOptions>): { increment: { key: string } } {
   const options = optionsOf("txn.increment", rest, "ttl", "min", "max");
   return { increment: { key: asText(key), ...encodeIncrement(by, options) } };
+}
+
+/** The queue may be of any scope of the same client. It keeps its own prefix and its own format of payloads. */
+export function put<P, V>(queue: Queue<P, V>, payload: Payload<P>, ...rest: Last<PutOptions>): PutOperation {
+  if (typeof queue?.encodePut !== "function") throw new TypeError("put: the first argument must be a queue, such as db.queue(name)");
+  return { put_job: queue.encodePut(payload, optionsOf("put", rest, "id", "delay")) };
 }
 
 // `List` comes from the array that gets the result, so that text, bytes and lists can share one. The second form is for JSON.

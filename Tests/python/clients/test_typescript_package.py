@@ -18,6 +18,7 @@ pytestmark = [pytest.mark.suite(seconds=90, needs=("tsc", "biome"), setup=("type
 CALLS = ROOT / "Tests/typescript/calls.mjs"
 FAULTS = ROOT / "Tests/typescript/faults.mjs"
 EVERYDAY = ROOT / "Tests/typescript/everyday.mjs"
+QUEUES = ROOT / "Tests/typescript/queues.mjs"
 SCOPES = ROOT / "Tests/typescript/scopes.mjs"
 TYPES = ROOT / "Tests/typescript/types.ts"
 RELEASED = ROOT / "Tests/typescript/manual-0.6.0.ts"
@@ -35,7 +36,7 @@ def project():
     """A folder outside the checkout, with the tarball installed. The examples of all pages, and types.ts, are compiled against it."""
     with Rig() as rig:
         install_tarball(rig, "1.2.3+4.05", {"type": "module"})
-        for path in CALLS, FAULTS, EVERYDAY, SCOPES, TYPES, RELEASED, DISCOVERY:
+        for path in CALLS, FAULTS, EVERYDAY, QUEUES, SCOPES, TYPES, RELEASED, DISCOVERY:
             shutil.copy(path, rig.directory)
         for number, path in enumerate(all_pages()):
             if code := program_of(path.read_text()):
@@ -101,6 +102,11 @@ def test_calls(project, shared, case):
 @pytest.mark.parametrize("case", cases_of(EVERYDAY))
 def test_everyday(project, shared, case):
     shared.run("node", project / EVERYDAY.name, case, free_address(), env=settings(shared), status=0)
+
+
+@pytest.mark.parametrize("case", cases_of(QUEUES))
+def test_queues(project, shared, case):
+    shared.run("node", project / QUEUES.name, case, env=settings(shared), status=0)
 
 
 def test_random_calls_through_a_scope_agree_with_the_prefix_written_out(project, rig):
