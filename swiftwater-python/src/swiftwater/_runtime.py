@@ -80,7 +80,7 @@ class Runtime(Protocol):
     def open_stream(self, method: Any, request: Any, metadata: Any) -> Any: ...
 
     async def read(self, stream: Any) -> Any:
-        """The next message, or None at the end."""
+        """The next message, or None at the end. With an event loop, it also reads the response of a unary call."""
 
     def begin(self, method: Any, request: Any, timeout: float) -> Any:
         """Starts a call, for `code` to judge once it is `done()`."""
