@@ -7,6 +7,7 @@ import os
 import sys
 import time
 
+import driver_queues as queues
 import python_driver as shared
 import swiftwater.aio
 from python_driver import arguments, deadline, entries_of, say
@@ -23,7 +24,7 @@ async def count_and_write(tx, command):
 
 async def run_steps(tx, steps):
     async def run(step):
-        result = getattr(tx, step["op"])(**arguments(step))
+        result = shared.call_step(tx, step)
         return await result if inspect.isawaitable(result) else result
 
     async def detach(step):
@@ -94,6 +95,10 @@ class Driver:
                 await asyncio.to_thread(release_on_next_loop, command["name"])
             case "close_on_next_loop":
                 await asyncio.to_thread(close_on_next_loop, key)
+            case op if op in queues.CALLS:
+                return queues.as_json(await queues.call(db, command))
+            case "proceed":
+                self.gate(command["target"], command["job"]).set()
             case "describe":
                 return shared.describe(db)
             case "release":
@@ -134,8 +139,35 @@ class Driver:
                 say(command, event="registered")
             case "lock":
                 await self.hold(db, command, released)
+            case "work":
+                jobs = queues.queue_for(db, command)
+                await jobs.work(lambda job: self.handle(db, command, job), stop=released, **queues.work_arguments(command))
             case op:
                 raise NotImplementedError(op)
+
+    def gate(self, worker, job):
+        return self.objects.setdefault((worker, job), asyncio.Event())
+
+    async def handle(self, db, command, job):
+        async def conflict(tx):
+            count = int(await tx.get(key) or 0)
+            if not count:
+                await db.increment(key)
+            tx.set(key, str(count + 1))
+
+        for word in shared.words_of(command, job):
+            if word in ("commit", "conflict"):
+                with shared.committing(command, job) as key:
+                    await job.commit(conflict if word == "conflict" else lambda tx: tx.increment(key))
+            elif word in ("hold", "stubborn"):
+                gate = self.gate(command["id"], job.id)
+                try:
+                    await gate.wait()
+                except asyncio.CancelledError:
+                    say(command, event="interrupted", job=job.id)
+                    if word == "hold":
+                        raise
+                    await gate.wait()
 
     async def report(self, command, view):
         if command.get("syncs"):

@@ -160,6 +160,10 @@ class Command:
         return self.lines.empty()
 
     @property
+    def has_ended(self):
+        return any("event" not in line for line in list(self.lines.queue))
+
+    @property
     def was_told_of_loss(self):
         return any(line.get("event") == "lost" for line in list(self.lines.queue))
 

@@ -12,6 +12,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
+import driver_queues as queues
 import grpc
 import swiftwater
 from swiftwater import txn
@@ -92,6 +93,32 @@ def operation(command):
     return getattr(txn, command["op"])(**{name: value for name, value in arguments(command).items() if name != "timeout"})
 
 
+def words_of(command, job):
+    """Reports the start, obeys the words that need no call, and yields the others."""
+    say(command, event="started", job=job.id, payload=job.payload, attempt=job.attempt, token=job.token)
+    for word in os.fsdecode(job.payload).split():
+        if word == "fail" or word == "flaky" and job.attempt <= 2:
+            raise RuntimeError("boom")
+        if word == "die":
+            signal.raise_signal(signal.SIGKILL)
+        yield word
+
+
+@contextlib.contextmanager
+def committing(command, job):
+    """Gives the key that the job commits."""
+    try:
+        yield f"{command['queue']}-done/{job.id}"
+    except BaseException as error:
+        say(command, event="commit_failed", job=job.id, reason=getattr(error, "reason", ""))
+        raise
+    say(command, event="committed", job=job.id)
+
+
+def call_step(tx, step):
+    return tx.put(step["queue"], **queues.put_arguments(step)) if step["op"] == "put" else getattr(tx, step["op"])(**arguments(step))
+
+
 def describe(db):
     return f"{db} {db!r} {vars(db)}"
 
@@ -141,7 +168,7 @@ def claim_or_leave(tx, command, entries):
 
 def run_steps(tx, steps):
     def run(step):
-        return getattr(tx, step["op"])(**arguments(step))
+        return call_step(tx, step)
 
     def detach(step):
         threading.Thread(target=ignore_errors, args=[run, step], daemon=True).start()
@@ -190,6 +217,10 @@ class Driver:
                 db.atomically(lambda tx: transfer(tx, command))
             case "claim" | "leave":
                 return db.atomically(lambda tx: claim_or_leave(tx, command, tx.range(command["prefix"])))
+            case op if op in queues.CALLS:
+                return queues.as_json(queues.call(db, command))
+            case "proceed":
+                self.gate(command["target"], command["job"]).set()
             case "describe":
                 return describe(db)
             case "release":
@@ -230,8 +261,34 @@ class Driver:
                 say(command, event="registered")
             case "lock":
                 self.hold(db, command, released)
+            case "work":
+                jobs = queues.queue_for(db, command)
+                jobs.work(lambda job: self.handle(db, command, job), stop=released, **queues.work_arguments(command))
             case op:
                 raise NotImplementedError(op)
+
+    def gate(self, worker, job):
+        return self.objects.setdefault((worker, job), threading.Event())
+
+    def handle(self, db, command, job):
+        def conflict(tx):
+            count = int(tx.get(key) or 0)
+            if not count:
+                db.increment(key)
+            tx.set(key, str(count + 1))
+
+        for word in words_of(command, job):
+            if word in ("commit", "conflict"):
+                with committing(command, job) as key:
+                    job.commit(conflict if word == "conflict" else lambda tx: tx.increment(key))
+            elif word in ("hold", "stubborn"):
+                gate = self.gate(command["id"], job.id)
+                while not gate.wait(0.02):
+                    if job.interrupted.is_set():
+                        say(command, event="interrupted", job=job.id)
+                        if word == "hold":
+                            raise InterruptedError
+                        gate.wait()
 
     def report(self, command, view):
         if command.get("syncs"):

@@ -130,6 +130,20 @@ def test_a_handler_cannot_commit_after_its_lease_is_lost(me, cluster, db):
     assert db.get(f"{me.name}-done/job") == b"1"
 
 
+@scenario(rule=None)
+def test_a_job_that_kills_its_worker_spends_no_last_attempt_of_its_neighbours(me, cluster, db):
+    for job, value in ("before", "hold"), ("poison", "die"), ("after", "hold"):
+        db.queue(me.name).put(value, id=job)
+    for neighbour in None, "before", "after":
+        client = me.connect()
+        worker = Jobs(client, me.name, attempts=2).work(concurrency=3, ttl=3, until_empty=True)
+        if neighbour:
+            assert starts([worker.until(event="started")]) == [(neighbour, 2)]
+            client.start("proceed", target=worker.id, job=neighbour)
+        eventually(lambda: not client.process.is_running or worker.has_ended, "the worker dies, or returns")  # noqa: B023
+    assert [job.id for job in db.queue(me.name).dead()] == ["poison"] and sum(db.queue(me.name).counts()) == 1
+
+
 @scenario(rule="Outcomes")
 def test_a_take_whose_response_is_lost_costs_no_attempt(me, cluster):
     name = f"jobs-of-{me.name}"

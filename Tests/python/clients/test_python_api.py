@@ -327,8 +327,8 @@ def test_a_thread_inside_a_lock_cannot_wait_for_it_but_another_context_can(db):
 
 
 def test_every_call_that_waits_for_the_cluster_takes_a_timeout(db):
-    local = {"scope", "close", "check"}
-    for kind in sw.Client, sw.Members, sw.Users, sw.Lock, sw.Lease, sw.aio.Client:
+    local = {"scope", "queue", "work", "close", "check"}
+    for kind in sw.Client, sw.Queue, sw.Members, sw.Users, sw.Lock, sw.Lease, sw.aio.Client:
         for name, method in inspect.getmembers(kind, inspect.isfunction):
             assert name[0] == "_" or name in local or "timeout" in inspect.signature(method).parameters, name
     with pytest.raises(ValueError, match="timeout"):

@@ -12,7 +12,8 @@ from tls import SecureCluster
 pytestmark = [pytest.mark.suite(slow=True, seconds=150, setup=("wheel",)), pytest.mark.timeout(900)]
 sw = python_package.load()
 QUEUE = ROOT / "Examples/python/job_queue.py"
-JOBS = 2000
+# For each fault.
+JOBS = 300
 FORK = """
 import grpc, os, swiftwater
 with swiftwater.Client() as db, db.lock("parent") as lock, db.watch():
@@ -58,16 +59,18 @@ def test_a_job_queue_records_each_job_once_through_kills_freezes_and_a_restart(r
         db.users.add("worker", "secret")
         db.users.add_role("queue")
         db.users.grant("worker", "queue")
-        for prefix in "jobs/", "locks/", "results":
-            db.users.permit("queue", "readwrite", prefix)
+        db.users.permit("queue", "readwrite", "texts/")
         db.users.set_authentication(True)
-        db.transact(*(sw.txn.set(f"jobs/{number}", f"job {number}") for number in range(JOBS)))
+        numbers = []
         queue = cluster.spawn("queue", python, QUEUE, ",".join(cluster.endpoints), f"ca={ca}", "user=worker", "password=secret")
 
         def progress(members):
             with sw.Client([member.endpoint for member in members], ca=ca, cert=cert, key=key) as observer:
-                goal = observer.count("results/") + 30
-                eventually(lambda: queue.assert_running() or observer.count("results/") >= goal, "the workers go on", pause=0.02)
+                added = range(len(numbers), len(numbers) + JOBS)
+                observer.transact(*(sw.txn.put("texts/jobs", f"job {number}", id=str(number)) for number in added))
+                numbers.extend(added)
+                goal = added.start + 30
+                eventually(lambda: queue.assert_running() or observer.count("texts/results/") >= goal, "the workers go on", pause=0.02)
 
         for member in cluster.members * 2:
             cluster.cli("transfer-leadership", member.name, "--timeout", "60s")
@@ -78,6 +81,8 @@ def test_a_job_queue_records_each_job_once_through_kills_freezes_and_a_restart(r
             member.wait_until_ready()
         cluster.kill()
         progress(cluster.start().members)
-        assert queue.wait_for_exit(300) == 0
-        results = {entry.key: (entry.value, entry.version) for entry in db.range("results/")}
-        assert results == {b"results/%d" % number: (b"JOB %d" % number, 1) for number in range(JOBS)}
+        eventually(lambda: not any(db.queue("texts/jobs").counts()), "the queue is empty")
+        queue.child.terminate()
+        assert queue.wait_for_exit() == 0
+        results = {entry.key: (entry.value, entry.version) for entry in db.range("texts/results/")}
+        assert results == {b"texts/results/%d" % number: (b"JOB %d" % number, 1) for number in numbers}

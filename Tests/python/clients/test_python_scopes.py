@@ -247,6 +247,17 @@ class Calls:
         async with inside(self.db.register(key := self._key(), self._value())):
             return self.form.read(await done(self.db.get(key)))
 
+    async def queue(self):
+        name, payloads = self._key([b"jobs"]), []
+        jobs, raw = self.db.queue(name), {"queue": os.fsencode(name), "id": b"gone"}
+        # Without a format, a value may be a list, which is no payload.
+        value = self._value() if self.form.values else b"payload"
+        await done(jobs.put(value))
+        await done(self.db.transact(txn.put(name, value), sw.v1.kv_pb2.Operation(put_job=raw)))
+        assert await done(jobs.cancel("gone"))
+        await done(jobs.work(lambda job: payloads.append(self.form.read(job.payload)), until_empty=True))
+        return payloads
+
     async def scope(self):
         return await done(self.db.scope(self._key([b"a/"])).count())
 

@@ -14,7 +14,7 @@ TYPES = """
 from typing import Any, Optional, TypedDict, Union
 from typing_extensions import assert_type
 from swiftwater import BYTES, JSON, TEXT, Change, Entry, Listing, txn
-from MODULE import Client, Scope, Transaction, View
+from MODULE import Client, Job, Queue, Scope, Transaction, View
 
 class Order(TypedDict):
     total: int
@@ -28,6 +28,10 @@ ASYNC def add(tx: Transaction[str, Order]) -> int:
 ASYNC def untyped(tx: Transaction) -> None:
     assert_type(AWAIT tx.get("a"), Union[bytes, list[str], None])
     tx.set("a", "text")
+
+ASYNC def handle(job: Job[str, Order]) -> None:
+    assert_type(job.payload, Order)
+    assert_type(AWAIT job.commit(add), int)
 
 ASYNC def use(db: Client) -> None:
     orders: Scope[str, Order] = db.scope("orders/", values=JSON.of(Order))
@@ -44,6 +48,12 @@ ASYNC def use(db: Client) -> None:
     AWAIT db.atomically(untyped)
     AWAIT orders.set("a", {"total": "much"})  # type: ignore[typeddict-item]
     AWAIT orders.close()  # type: ignore[attr-defined]
+    jobs: Queue[str, Order] = orders.queue("jobs")
+    assert_type((AWAIT jobs.put({"total": 1})).duplicate, bool)
+    assert_type((AWAIT jobs.dead())[0].payload, Order)
+    AWAIT jobs.put("text")  # type: ignore[arg-type]
+    AWAIT db.transact(txn.put(jobs, {"total": 1}))
+    AWAIT jobs.work(handle)
     ASYNC with orders.lock("door") as lock:
         assert_type(lock.key, str)
         conditions = [lock.fence, txn.absent("a")]

@@ -10,15 +10,15 @@ import importlib
 from typing import TYPE_CHECKING
 
 __all__ = [
-    "BYTES", "JSON", "TEXT", "Change", "Client", "Compacted", "Entry", "Error", "InvalidValue", "Lease", "LeaseLost", "Listing", "Lock",
-    "LockLost", "LockTimeout", "Member", "Members", "Observer", "OutcomeUnknown", "Refused", "Registration", "Scope", "StoreReplaced",
-    "Transaction", "Unavailable", "Users", "View", "Watch", "aio", "txn",
+    "BYTES", "JSON", "TEXT", "Change", "Client", "Compacted", "DeadJob", "Enqueued", "Entry", "Error", "InvalidValue", "Job", "Lease",
+    "LeaseLost", "Listing", "Lock", "LockLost", "LockTimeout", "Member", "Members", "Observer", "OutcomeUnknown", "Queue", "QueueCounts",
+    "Refused", "Registration", "Scope", "StoreReplaced", "Transaction", "Unavailable", "Users", "View", "Watch", "aio", "txn",
 ]
 
 if TYPE_CHECKING:
     from . import aio, txn
     from ._admin import Member
-    from ._blocking import Client, Lease, Lock, Members, Observer, Registration, Scope, Transaction, Users, View, Watch
+    from ._blocking import Client, Job, Lease, Lock, Members, Observer, Queue, Registration, Scope, Transaction, Users, View, Watch
     from ._errors import (
         Compacted,
         Error,
@@ -32,14 +32,15 @@ if TYPE_CHECKING:
         Unavailable,
     )
     from ._formats import BYTES, JSON, TEXT
-    from ._values import Change, Entry, Listing
+    from ._queue import DeadJob, QueueCounts
+    from ._values import Change, Enqueued, Entry, Listing
 else:
     # pytest imports this package for its plugin, before a project's conftest.py can configure grpcio and protobuf.
     def __getattr__(name):
         if name in ("aio", "txn", "v1"):
             return importlib.import_module(f".{name}", __name__)
         if name in __all__:
-            for module in "_errors", "_values", "_formats", "_blocking", "_admin":
+            for module in "_errors", "_values", "_formats", "_blocking", "_admin", "_queue":
                 if found := getattr(importlib.import_module(f".{module}", __name__), name, None):
                     globals()[name] = found
                     return found

@@ -4,20 +4,24 @@ from __future__ import annotations
 
 import functools
 import inspect
+import signal
+import sys
 import threading
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Iterable, Iterator
+from contextlib import contextmanager
 from types import GenericAlias
 from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar, cast, overload
 
-from . import _admin, _client, _lease, _lock, _registration, _scope, _transaction, _view, _watch
+from . import _admin, _client, _job, _lease, _lock, _queue, _registration, _scope, _transaction, _view, _watch
 from ._certificates import File
 from ._formats import Format
-from ._requests import LeaseLike
+from ._requests import LeaseLike, QueueLike
 from ._runtime import T
 from ._scope import K2, V2, W2
 from ._steps import Condition
 from ._threads import Threads, run
 from ._values import Change, Data, K, NewValue, V, Value, W
+from ._worker import check_handler
 from .v1 import kv_pb2 as kv
 
 if TYPE_CHECKING:
@@ -26,6 +30,7 @@ if TYPE_CHECKING:
     P = ParamSpec("P")
 
 Core = TypeVar("Core")
+NO_COROUTINES = "the blocking client cannot run a coroutine function: pass a plain one, or use swiftwater.aio"
 
 
 def blocking(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
@@ -42,6 +47,35 @@ def starting(method: Callable[Concatenate[Any, P], Any], wrap: Callable[[Any], T
         return wrap(run(method(self._core, *arguments, **options)._started()))
 
     return call
+
+
+def refuse_coroutine(result: T) -> T:
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError(NO_COROUTINES)
+    return result
+
+
+def with_blocking_transaction(function: Callable[[Transaction[K, V]], T]) -> Callable[[Any], Coroutine[Any, Any, T]]:
+    async def call(transaction: _transaction.Transaction[K, V]) -> T:
+        return refuse_coroutine(function(Transaction(transaction)))
+
+    return call
+
+
+@contextmanager
+def exit_on_sigterm(status: int) -> Iterator[None]:
+    """In the main thread, SIGTERM raises `SystemExit` instead of killing the process, unless the program handles or ignores it."""
+    def leave(*_: object) -> None:
+        sys.exit(status)
+
+    if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
+        signal.signal(signal.SIGTERM, leave)
+    try:
+        yield
+    finally:
+        if signal.getsignal(signal.SIGTERM) is leave:
+            signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
 class Wrapper(Generic[Core]):
@@ -163,6 +197,65 @@ class Transaction(Wrapper[_transaction.Transaction[K, V]]):
     def delete(self, key: Data) -> None:
         self._core.delete(key)
 
+    def put(self, queue: QueueLike | Data, payload: object, *, id: Data | None = None, delay: float = 0) -> None:
+        self._core.put(queue, payload, id=id, delay=delay)
+
+    put.__doc__ = _transaction.Transaction.put.__doc__
+
+
+class Job(Wrapper[_job.Job[K, V]]):
+    __doc__ = _job.Job.__doc__
+
+    def __init__(self, core: _job.Job[K, V]) -> None:
+        super().__init__(core)
+        self.id = core.id
+        self.payload = core.payload
+        self.attempt = core.attempt
+        self.token = core.token
+        self.interrupted: threading.Event = core.interrupted
+
+    def commit(self, function: Callable[[Transaction[K, V]], T], *, timeout: float | None = None) -> T:
+        return run(self._core.commit(with_blocking_transaction(function), timeout=timeout))
+
+    commit.__doc__ = _job.Job.commit.__doc__
+
+
+class Queue(Wrapper[_queue.Queue[K, V, W]]):
+    __doc__ = _queue.Queue.__doc__
+
+    if not TYPE_CHECKING:
+        __class_getitem__ = classmethod(GenericAlias)
+
+    put = blocking(_queue.Queue[K, V, W].put)
+    counts = blocking(_queue.Queue[K, V, W].counts)
+    dead = blocking(_queue.Queue[K, V, W].dead)
+    retry = blocking(_queue.Queue[K, V, W].retry)
+    cancel = blocking(_queue.Queue[K, V, W].cancel)
+
+    def __init__(self, core: _queue.Queue[K, V, W]) -> None:
+        super().__init__(core)
+        self._name = core._name
+        self._space = core._space
+
+    def work(self, handler: Callable[[Job[K, V]], object], *, concurrency: int = 1, ttl: float = 10, job_timeout: float | None = None,
+             stop: threading.Event | None = None, until_empty: bool = False) -> None:
+        """Runs `handler` for each job, in up to `concurrency` threads. Returning finishes the job, and raising retries it.
+
+        It goes on through outages until `stop` is set or, with `until_empty`, no job is waiting, running or delayed. It then waits for
+        the running handlers. In the main thread, Ctrl-C and SIGTERM do the same, and then raise `KeyboardInterrupt` or `SystemExit`; a
+        second signal abandons the handlers. A dead worker's jobs return after `ttl` seconds.
+        `job.interrupted` is set when the worker loses its lease, or after `job_timeout` seconds, which fails the job.
+        """
+        def call(job: _job.Job[K, V]) -> None:
+            refuse_coroutine(handler(Job(job)))
+
+        check_handler(handler)
+        if inspect.iscoroutinefunction(handler):
+            raise TypeError(NO_COROUTINES)
+        # With `until_empty`, status 0 would claim that the queue is empty.
+        with exit_on_sigterm(128 + signal.SIGTERM if until_empty else 0):
+            run(self._core.work(call, concurrency=concurrency, ttl=ttl, job_timeout=job_timeout, stop=stop, until_empty=until_empty))
+
 
 class Members(Wrapper[_admin.Members]):
     __doc__ = _admin.Members.__doc__
@@ -236,14 +329,7 @@ class Scope(Wrapper[_scope.Scope[K, V, W]]):
 
     def atomically(self, function: Callable[[Transaction[K, V]], T], *, fence: Condition | kv.Comparison | None = None,
                    timeout: float | None = None) -> T:
-        async def call(transaction: _transaction.Transaction[K, V]) -> T:
-            result = function(Transaction(transaction))
-            if inspect.iscoroutine(result):
-                result.close()
-                raise TypeError("the blocking client cannot run a coroutine function: pass a plain one, or use swiftwater.aio")
-            return result
-
-        return run(self._core.atomically(call, fence=fence, timeout=timeout))
+        return run(self._core.atomically(with_blocking_transaction(function), fence=fence, timeout=timeout))
 
     atomically.__doc__ = _scope.Scope.atomically.__doc__
 
@@ -253,6 +339,11 @@ class Scope(Wrapper[_scope.Scope[K, V, W]]):
         return view.__enter__()
 
     view.__doc__ = _scope.Scope.view.__doc__
+
+    def queue(self, name: Data, *, attempts: int = 5, backoff: float = 1, limit: int | None = None, keep: float = 0) -> Queue[K, V, W]:
+        return Queue(self._core.queue(name, attempts=attempts, backoff=backoff, limit=limit, keep=keep))
+
+    queue.__doc__ = _scope.Scope.queue.__doc__
 
 
 class Calls(_client.Client):

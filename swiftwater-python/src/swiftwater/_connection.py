@@ -14,11 +14,11 @@ import grpc
 from ._clock import monotonic
 from ._runtime import Runtime, Signal
 from ._tracing import traced
-from .v1 import auth_pb2, cluster_pb2, kv_pb2, lease_pb2
+from .v1 import auth_pb2, cluster_pb2, kv_pb2, lease_pb2, queue_pb2
 
 Metadata = tuple[tuple[str, str], ...]
 
-SCHEMAS: dict[str, Any] = {"Auth": auth_pb2, "Cluster": cluster_pb2, "KV": kv_pb2, "Lease": lease_pb2}
+SCHEMAS: dict[str, Any] = {"Auth": auth_pb2, "Cluster": cluster_pb2, "KV": kv_pb2, "Lease": lease_pb2, "Queue": queue_pb2}
 OPTIONS = [
     # Refusing a large response would hide that a write was applied.
     ("grpc.max_receive_message_length", -1),
@@ -35,6 +35,11 @@ HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 PROBE_SECONDS = 1
 # A member reports progress on a watch, or to a lock's waiter, every ten seconds.
 SILENCE_SECONDS = 30
+
+
+def message_class(described: Any) -> Any:
+    """A service may use the messages of another file."""
+    return next(getattr(schema, described.name) for schema in SCHEMAS.values() if schema.DESCRIPTOR.name == described.file.name)
 
 
 class Connection:
@@ -80,12 +85,12 @@ class Connection:
         """The callable for a name such as "KV/Get". A bidirectional method is called with one request, for one response."""
         if name not in self._methods:
             service, call = name.split("/")
-            schema = SCHEMAS[service]
-            described = schema.DESCRIPTOR.services_by_name[service].methods_by_name[call]
-            is_stream = call in ("Keys", "Lock", "Range", "Watch")
+            described = SCHEMAS[service].DESCRIPTOR.services_by_name[service].methods_by_name[call]
+            # A thread can cancel only a stream, which with one response is the same on the wire.
+            is_stream = call in ("Keys", "Lock", "Range", "Watch") or call == "Take" and not self.runtime.has_event_loop
             make = partial(self.runtime.stream_method, self.channel) if is_stream else self.channel.unary_unary
-            self._methods[name] = make(f"/swiftwater.v1.{name}", getattr(schema, described.input_type.name).SerializeToString,
-                                       getattr(schema, described.output_type.name).FromString)
+            self._methods[name] = make(f"/swiftwater.v1.{name}", message_class(described.input_type).SerializeToString,
+                                       message_class(described.output_type).FromString)
         return self._methods[name]
 
     async def probe(self) -> None:

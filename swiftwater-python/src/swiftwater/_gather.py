@@ -18,7 +18,7 @@ from ._tracing import traceparent
 from .v1 import kv_pb2 as kv
 
 READS = {"KV/Get": "get", "KV/Strlen": "strlen"}
-FIELDS = {**READS, "KV/Set": "set", "KV/Append": "append", "KV/Increment": "increment", "KV/Transact": "transact"}
+FIELDS = {**READS, "KV/Set": "set", "KV/Append": "append", "KV/Increment": "increment", "KV/Transact": "transact", "Queue/Put": "put_job"}
 # A response waits for its slowest call, so writes share a batch only with writes, and reads with those of the same consistency.
 WRITES = -1
 # With larger batches, the client and the member would take turns instead of working at the same time.
@@ -72,7 +72,7 @@ class Gatherer:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def call(self, to: Connection, name: str, request: Any, timeout: float, metadata: Metadata) -> Any:
-        can_gather = is_single_set(request) if name == "KV/Transact" else name in FIELDS
+        can_gather = is_plain_write(request) if name == "KV/Transact" else name in FIELDS
         if can_gather and not self._is_crowded and not self._has_direct_call and not self._batches:
             self._has_direct_call = True
             try:
@@ -155,11 +155,20 @@ class Gatherer:
             batch.task = None
 
 
-def is_single_set(request: kv.TransactRequest) -> bool:
-    """The only transaction that a member gathers. A comparison of a range could delay the other calls."""
-    if len(request.operations) != 1 or request.otherwise or not all(each.HasField("key") for each in request.compare):
+def is_plain_write(request: kv.TransactRequest) -> bool:
+    """Whether a member gathers this transaction. A comparison or a deletion of a range could delay the other calls."""
+    if not request.operations or request.otherwise or not all(each.HasField("key") for each in request.compare):
         return False
-    return request.operations[0].HasField("set") and not request.operations[0].set.with_previous
+    return all(map(is_plain_step, request.operations))
+
+
+def is_plain_step(operation: kv.Operation) -> bool:
+    kind = operation.WhichOneof("request")
+    if kind == "set":
+        return not operation.set.with_previous
+    if kind == "delete_range":
+        return operation.delete_range.HasField("key") and not operation.delete_range.with_previous
+    return kind in ("increment", "put_job", "finish_jobs")
 
 
 def decode(result: kv.GatheredResult) -> Any:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import math
 import re
-from typing import Protocol
+from typing import Any, Protocol
 
 from ._errors import Refused
-from ._values import Value, milliseconds
+from ._space import MAX_NAME_BYTES, Space
+from ._values import Data, Value, milliseconds, to_key
 from .v1 import kv_pb2 as kv
 
 COUNTERS = range(-2**63, 2**63)
@@ -17,6 +19,14 @@ class LeaseLike(Protocol):
     def id(self) -> int: ...
 
     def check(self) -> None: ...
+
+
+class QueueLike(Protocol):
+    @property
+    def _name(self) -> bytes: ...
+
+    @property
+    def _space(self) -> Space[Any, Any, Any]: ...
 
 
 def set_request(key: bytes, value: kv.Value | None, ttl: float | None = None, lease: LeaseLike | int | None = None,
@@ -61,3 +71,39 @@ def incremented(request: kv.IncrementRequest, stored: Value | None) -> int:
     if not least <= total <= greatest:
         raise Refused(f"counter {request.key!r} would be out of bounds", "FAILED_PRECONDITION", "counterOutOfBounds")
     return total
+
+
+def put_request(space: Space[Any, Any, Any], queue: QueueLike | Data, payload: object, id: Data | None, delay: float) -> kv.PutJobRequest:
+    """A name is relative to `space`. A queue has its own scope."""
+    if isinstance(queue, (str, bytes)):
+        name = space.queue_name(queue)
+    elif hasattr(queue, "_name"):
+        name = queue._name
+        space = queue._space
+    else:
+        raise TypeError(f"expected a queue or its name, not {type(queue).__name__}")
+    value = space.encode(payload)
+    if value.HasField("list"):
+        raise TypeError("a payload must be str or bytes, not a list: use a scope with values=swiftwater.JSON")
+    return kv.PutJobRequest(queue=name, payload=value.data, id=None if id is None else job_id(id), delay_ms=delay_ms("delay", delay))
+
+
+def job_id(id: Data) -> bytes:
+    key = to_key(id)
+    if not 1 <= len(key) <= MAX_NAME_BYTES:
+        raise ValueError(f"a job's ID must have 1 to {MAX_NAME_BYTES} bytes, not {len(key)}")
+    return key
+
+
+def delay_ms(name: str, seconds: float) -> int:
+    if not 0 <= seconds <= 365 * 86400:
+        raise ValueError(f"`{name}` must be from 0 seconds to 365 days, not {seconds!r} seconds")
+    return math.ceil(seconds * 1000)
+
+
+def check_count(name: str, number: int, most: int = 2**32 - 1) -> int:
+    if not isinstance(number, int):
+        raise TypeError(f"`{name}` must be an int, not {type(number).__name__}")
+    if not 1 <= number <= most:
+        raise ValueError(f"`{name}` must be from 1 to {most}, not {number}")
+    return number

@@ -37,6 +37,10 @@ class SessionExpired(Error):
     """The write was not applied, and may be sent in a new session."""
 
 
+class BadCertificate(Unavailable):
+    """TLS has failed at each endpoint, in a way that no retry can mend."""
+
+
 class Retry:
     """The state of one call."""
 
@@ -50,6 +54,8 @@ class Retry:
         self.sent_at = 0.0
         # The call cannot work while any member is too old for it, so such a refusal also holds for the earlier attempts.
         self.needs_every_member = False
+        # Otherwise a refusal for the caller's rate ends the call.
+        self.waits_for_rate = True
         self._kind = kind
         self._failures = 0
         self._timeouts = 0
@@ -76,6 +82,8 @@ class Retry:
             if len(self._too_old) >= members:
                 raise Refused(self._describe("no endpoint knows this call"), code) from None
             return True, 0 if self._failures % members else pause
+        if reason == "rateLimited" and not self.waits_for_rate:
+            raise Refused(message, code, reason) from None
         if is_overload(error) or code == "RESOURCE_EXHAUSTED" and self.is_in_doubt:
             # Each member enforces a rate by itself, so moving on would evade it.
             return reason != "rateLimited", pause
@@ -98,7 +106,7 @@ class Retry:
         """Raises once every address was tried, if TLS has failed at each endpoint."""
         remedies = [next((remedy for text, remedy in TLS_REMEDIES.items() if text in reason), None) for reason in self._reasons.values()]
         if self._failures >= members and all(remedies):
-            raise Unavailable("; ".join([str(remedies[0]), *map(": ".join, self._reasons.items())]))
+            raise BadCertificate("; ".join([str(remedies[0]), *map(": ".join, self._reasons.items())]))
 
     def attempt_timeout(self) -> float:
         left = self.deadline - monotonic()

@@ -27,6 +27,16 @@ class Signal(Protocol):
         """Returns whether the signal is set."""
 
 
+class Pool(Protocol):
+    """Runs any number of coroutines side by side."""
+
+    def start(self, job: Job, on_end: Callable[[], None]) -> Callable[[], object]:
+        """Returns a function that cancels the job, if it is a task. `on_end` is called even if the job never began."""
+
+    def close(self) -> None:
+        """Lets idle threads end."""
+
+
 class Runtime(Protocol):
     has_event_loop: bool
     timer: Timer
@@ -52,6 +62,8 @@ class Runtime(Protocol):
         """False while background work stands still, because its event loop does."""
 
     def spawn(self, name: str, job: Job) -> None: ...
+
+    def pool(self, name: str) -> Pool: ...
 
     def call_at(self, deadline: float, action: Callable[[], None]) -> int:
         """Returns an alarm of `timer`. The action must not block."""
@@ -147,6 +159,12 @@ class Permits:
                 turn.set()
             else:
                 self._free += 1
+
+    def release_all(self) -> None:
+        """Adds a permit for each waiter."""
+        with self._mutex:
+            while self._waiting:
+                self.release()
 
     def _stop_waiting(self, turn: Signal) -> bool:
         with self._mutex:

@@ -13,6 +13,7 @@ from ._errors import InvalidValue
 from ._formats import Format
 from ._lease import Lease
 from ._lock import Lock
+from ._queue import Queue
 from ._registration import Registration
 from ._requests import LeaseLike, increment_request, set_request
 from ._runtime import T
@@ -234,6 +235,14 @@ class Scope(Generic[K, V, W]):
     def register(self, key: Data, value: W, *, ttl: float = 10, timeout: float | None = None) -> Registration:
         """Stores a key, and keeps it there until the registration or the client closes. It outlives a dead program by `ttl` seconds."""
         return Registration(self._transport, self._space.absolute(key), self._space.encode(value), ttl, timeout)
+
+    def queue(self, name: Data, *, attempts: int = 5, backoff: float = 1, limit: int | None = None, keep: float = 0) -> Queue[K, V, W]:
+        """A work queue. This makes no call, and the options apply to the workers of the object that it returns.
+
+        A failed job waits for `backoff` seconds, which double with each of its `attempts`. At most `limit` jobs run at once, among all
+        workers. A successful job's ID stays in use for `keep` seconds.
+        """
+        return Queue(self, name, attempts, backoff, limit, keep)
 
     @property
     def _transport(self) -> Transport:

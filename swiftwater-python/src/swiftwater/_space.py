@@ -11,6 +11,9 @@ from ._values import Change, Data, Entry, EntryFields, InvalidChange, K, Listing
 from .v1 import kv_pb2 as kv
 
 M = TypeVar("M")
+# Of a queue's name, and of a job's ID.
+MAX_NAME_BYTES = 1024
+QUEUE_FOLDERS = {b".jobs", b".claims", b".delays", b".ids", b".dead"}
 
 
 class Space(Generic[K, V, W]):
@@ -32,6 +35,14 @@ class Space(Generic[K, V, W]):
         if not to_key(name):
             raise ValueError("a lock needs a name")
         return self.absolute(name)
+
+    def queue_name(self, name: Data) -> bytes:
+        absolute = self.absolute(name)
+        if not to_key(name) or len(absolute) > MAX_NAME_BYTES:
+            raise ValueError(f"a queue needs a name, which with its scope's prefix has at most {MAX_NAME_BYTES} bytes")
+        if QUEUE_FOLDERS.intersection(absolute.split(b"/")[1:]):
+            raise ValueError(f"the name {absolute!r} is among the keys of another queue: choose another")
+        return absolute
 
     def relative(self, key: bytes) -> K:
         rest = key[len(self.prefix):]
@@ -58,6 +69,12 @@ class Space(Generic[K, V, W]):
             return self.values._decode(stored)
         except (ValueError, RecursionError) as error:
             raise InvalidValue(f"the value of {key!r} is not valid {self.values}: {error}", self.relative(key), stored) from None
+
+    def payload(self, job_id: bytes, stored: bytes) -> V:
+        try:
+            return self.values._decode(stored)
+        except (ValueError, RecursionError) as error:
+            raise InvalidValue(f"the payload of job {job_id!r} is not valid {self.values}: {error}", job_id, stored) from None
 
     def value(self, key: bytes, found: kv.Value) -> V | None:
         """None for a missing key."""
@@ -124,6 +141,8 @@ class Space(Generic[K, V, W]):
         elif isinstance(message, kv.TransactRequest):
             for part in *message.compare, *message.operations, *message.otherwise:
                 self._confine(part)
+        elif isinstance(message, (kv.PutJobRequest, kv.FinishJobsRequest, kv.CancelJobRequest)):
+            message.queue = self.queue_name(message.queue)
         else:
             self._confine_keys(message)
 

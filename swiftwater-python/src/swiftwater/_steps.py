@@ -8,7 +8,7 @@ from typing import Any, Generic, TypeVar
 
 from ._errors import InvalidValue
 from ._space import Space
-from ._values import checked
+from ._values import Enqueued, checked, to_text
 from .v1 import kv_pb2 as kv
 
 M = TypeVar("M", kv.Operation, kv.Comparison)
@@ -93,6 +93,8 @@ def operation_result(space: AnySpace, operation: kv.Operation, result: kv.Operat
         return space.entries(found.entries, operation.range.keys_only)
     if kind == "keys":
         return list(map(space.relative, found.keys))
+    if kind == "put_job":
+        return Enqueued(to_text(found.id), found.duplicate)
     if kind == "delete_range":
         return found.deleted
     return transact_result(space, operation.transact, found, revision) if kind == "transact" else found

@@ -77,6 +77,19 @@ class TaskEvent(asyncio.Event):
         return self.is_set() or await super().wait()
 
 
+class TaskPool:
+    def __init__(self, start: Callable[[Job], asyncio.Task[None]]) -> None:
+        self._start = start
+
+    def start(self, job: Job, on_end: Callable[[], None]) -> Callable[[], object]:
+        task = self._start(job)
+        task.add_done_callback(lambda _: on_end())
+        return task.cancel
+
+    def close(self) -> None:
+        pass
+
+
 class Tasks:
     has_event_loop = True
 
@@ -129,6 +142,9 @@ class Tasks:
 
     def spawn(self, name: str, job: Job) -> None:
         self._start(name, job)
+
+    def pool(self, name: str) -> TaskPool:
+        return TaskPool(partial(self._start, name))
 
     def call_at(self, deadline: float, action: Callable[[], None]) -> int:
         return self.timer.at(deadline, partial(post, asyncio.get_running_loop(), action))
@@ -189,6 +205,9 @@ class Tasks:
         return self._track(method(request, metadata=metadata))
 
     async def read(self, stream: Any) -> Any:
+        if isinstance(stream, grpc.aio.UnaryUnaryCall):
+            await self._outlast(stream, stream)
+            return await stream
         reading = asyncio.ensure_future(stream.read())
         reading.add_done_callback(lambda _: reading.cancelled() or reading.exception())
         await self._outlast(reading, stream)

@@ -7,6 +7,7 @@ import functools
 import importlib
 import math
 import os
+import queue
 import socket
 import sys
 import threading
@@ -71,6 +72,34 @@ class ThreadEvent(threading.Event):
         return self.is_set() or super().wait(timeout) or self.is_set()
 
 
+class ThreadPool:
+    """It reuses threads, which keeps an application's thread-local connections. Unlike an executor's, they do not delay an exit."""
+
+    def __init__(self, spawn: Callable[[Job], None]) -> None:
+        self._spawn = spawn
+        self._jobs: queue.SimpleQueue[tuple[Job, Callable[[], None]] | None] = queue.SimpleQueue()
+        self._idle = threading.Semaphore(0)
+
+    def start(self, job: Job, on_end: Callable[[], None]) -> Callable[[], object]:
+        if not self._idle.acquire(blocking=False):
+            self._spawn(self._serve())
+        self._jobs.put((job, on_end))
+        return lambda: None
+
+    def close(self) -> None:
+        self._jobs.put(None)
+
+    async def _serve(self) -> None:
+        while item := self._jobs.get():
+            job, on_end = item
+            try:
+                await job
+            finally:
+                on_end()
+            self._idle.release()
+        self.close()
+
+
 @functools.cache
 def adapt_to_gevent() -> None:
     """Otherwise grpcio blocks every greenlet while it waits, and its streams wait for ever."""
@@ -112,6 +141,9 @@ class Threads:
 
     def spawn(self, name: str, job: Job) -> None:
         self._start(name, job)
+
+    def pool(self, name: str) -> ThreadPool:
+        return ThreadPool(functools.partial(self.spawn, name))
 
     def call_at(self, deadline: float, action: Callable[[], None]) -> int:
         return self.timer.at(deadline, action)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any, Generic, overload
 
 from ._clock import monotonic
 from ._errors import Error, LockLost, Unavailable
-from ._requests import LeaseLike, increment_request, incremented, set_request
+from ._requests import LeaseLike, QueueLike, increment_request, incremented, put_request, set_request
 from ._retry import Retry
 from ._runtime import T
 from ._snapshot import Snapshot
@@ -34,10 +34,10 @@ def contains(span: kv.KeySpan, key: bytes) -> bool:
 class Transaction(Generic[K, V]):
     """The argument of the function in `atomically`. It reads at one revision, and sees its own writes.
 
-    `set` and `delete` make no call: the writes are sent together when the function has returned. All reads must have ended by then.
+    `set`, `delete` and `put` make no call: the writes are sent together when the function has returned. All reads must have ended by then.
     """
 
-    def __init__(self, transport: Transport, space: Space[K, V, Any], timeout: float) -> None:
+    def __init__(self, transport: Transport, space: Space[K, V, Any], timeout: float, job_steps: Sequence[kv.Operation]) -> None:
         self._transport = transport
         self._space = space
         self._timeout = timeout
@@ -47,6 +47,7 @@ class Transaction(Generic[K, V]):
         self._spans: set[tuple[bytes, bytes]] = set()
         # None for a deletion.
         self._writes: dict[bytes, kv.SetRequest | None] = {}
+        self._job_steps = list(job_steps)
         # One item for each read in progress.
         self._reads: list[None] = []
         self._is_over = False
@@ -111,6 +112,11 @@ class Transaction(Generic[K, V]):
     def delete(self, key: Data) -> None:
         self._check_open()
         self._writes[self._space.absolute(key)] = None
+
+    def put(self, queue: QueueLike | Data, payload: object, *, id: Data | None = None, delay: float = 0) -> None:
+        """As `Queue.put`, for a queue of any scope, or for the name of one in this scope. If `id` is in use, no job is added."""
+        self._check_open()
+        self._job_steps.append(kv.Operation(put_job=put_request(self._space, queue, payload, id, delay)))
 
     async def increment(self, key: Data, by: int = 1, *, ttl: float | None = None, min: int | None = None, max: int | None = None,
                         timeout: float | None = None) -> int:
@@ -181,7 +187,7 @@ class Transaction(Generic[K, V]):
             self._is_over = True
 
     def _request(self) -> kv.TransactRequest:
-        request = kv.TransactRequest()
+        request = kv.TransactRequest(operations=self._job_steps)
         for key, revision in self._revisions.items():
             request.compare.add(key=key, modified=revision)
         # These conditions see keys that enter a range. Only a key's own condition sees its deletion.
@@ -206,13 +212,14 @@ class Transaction(Generic[K, V]):
         if self._reads or self._is_overrun:
             raise Error("the function given to `atomically` returned while a task or thread was still using the transaction, "
                         "so nothing was written: wait for all of them")
+        has_writes = bool(self._writes or self._job_steps)
         # Reads of one revision are serializable as they are.
-        if not self._writes and fence is None:
+        if not has_writes and fence is None:
             return True
-        retry = self._transport.retry("write" if self._writes else "read", self._timeout)
+        retry = self._transport.retry("write" if has_writes else "read", self._timeout)
         if fence is None:
             return bool((await self._transport.write("KV/Transact", self._request(), retry)).succeeded)
-        if self._writes:
+        if has_writes:
             fenced = kv.TransactRequest(compare=[fence], operations=[kv.Operation(transact=self._request())])
             response = await self._transport.write("KV/Transact", fenced, retry)
         else:
@@ -223,7 +230,7 @@ class Transaction(Generic[K, V]):
 
 
 async def atomically(transport: Transport, space: Space[K, V, Any], function: Callable[[Transaction[K, V]], Awaitable[T]],
-                     fence: Condition | kv.Comparison | None, timeout: float | None) -> T:
+                     fence: Condition | kv.Comparison | None, timeout: float | None, job_steps: Sequence[kv.Operation] = ()) -> T:
     if fence is not None and not isinstance(fence, (Condition, kv.Comparison)):
         raise TypeError(f"fence must be a condition, such as `lock.fence`, not {type(fence).__name__}")
     transport.check_usable()
@@ -233,7 +240,7 @@ async def atomically(transport: Transport, space: Space[K, V, Any], function: Ca
     conflicts = 0
     while True:
         began = monotonic()
-        transaction = Transaction(transport, space, timeout)
+        transaction = Transaction(transport, space, timeout, job_steps)
         with transaction._running():
             result = await function(transaction)
         if await transaction._commit(comparison):

@@ -114,7 +114,10 @@ class Transport:
         await self._call_urgently("Lease/Revoke", request, retry)
 
     async def stream(self, name: str, request: Any, retry: Retry, read: Callable[[Stream], Awaitable[T]]) -> T:
-        return await self.run_in_turn(lambda to, _, metadata: read(self._open_stream(to, name, request, metadata, retry)), retry)
+        return await self.run_in_turn(lambda to, _, metadata: read(self.open_stream(to, name, request, metadata, retry)), retry)
+
+    def open_stream(self, to: Connection, name: str, request: Any, metadata: Metadata, retry: Retry) -> Stream:
+        return Stream(to.open_stream(name, request, metadata), to, retry.patience, self._watchdog)
 
     async def collect(self, name: str, request: Any, retry: Retry) -> list[Any]:
         """All messages of a stream. Once they flow, the timeout no longer applies."""
@@ -125,7 +128,7 @@ class Transport:
 
     async def collect_at(self, to: Connection, name: str, request: Any, metadata: Metadata, retry: Retry) -> list[Any]:
         """One attempt of `collect`."""
-        stream = self._open_stream(to, name, request, metadata, retry)
+        stream = self.open_stream(to, name, request, metadata, retry)
         messages = [await stream.read(retry.deadline)]
         while (message := await stream.read()) is not None:
             messages.append(message)
@@ -253,9 +256,6 @@ class Transport:
     def _places_for(self, request: Any) -> Permits:
         is_local = isinstance(request, (kv.GetRequest, kv.RangeRequest)) and request.consistency == kv.LOCAL
         return self._local_places if is_local else self._places
-
-    def _open_stream(self, to: Connection, name: str, request: Any, metadata: Metadata, retry: Retry) -> Stream:
-        return Stream(to.open_stream(name, request, metadata), to, retry.patience, self._watchdog)
 
     async def _call_urgently(self, name: str, request: Any, retry: Retry) -> Any:
         return await self.run_in_turn(lambda to, timeout, metadata: to.call(name, request, timeout, metadata), retry, self._release_places)

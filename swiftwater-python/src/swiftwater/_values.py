@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import math
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Generic, Literal, Union
+from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, Union
 
 from ._errors import InvalidValue
 from .v1 import kv_pb2 as kv
@@ -88,6 +88,13 @@ class Change(Generic[K, V]):
         return self.__dict__["value"] is None and "_is_null" not in self.__dict__
 
 
+class Enqueued(NamedTuple):
+    """The result of a `put`: the job's ID, and whether that ID was in use, so that nothing was added."""
+
+    id: str
+    duplicate: bool
+
+
 def checked(value: Any) -> Any:
     """Raises an error that was kept in the place of a value."""
     if isinstance(value, InvalidValue):
@@ -116,6 +123,11 @@ def to_bytes(data: Data) -> bytes:
 def to_key(key: Data) -> bytes:
     """As in file names, lone surrogates stand for bytes that are not UTF-8."""
     return key.encode("utf-8", "surrogateescape") if isinstance(key, str) else to_bytes(key)
+
+
+def to_text(key: bytes) -> str:
+    """The inverse of `to_key`."""
+    return key.decode("utf-8", "surrogateescape")
 
 
 def encode(value: NewValue) -> kv.Value:

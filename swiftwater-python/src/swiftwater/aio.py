@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from . import _client
 from ._admin import Members, Users
+from ._job import Job
 from ._lease import Lease
 from ._lock import Lock
+from ._queue import Queue
 from ._registration import Registration
 from ._scope import Scope
 from ._tasks import Tasks
@@ -18,7 +20,8 @@ from ._transaction import Transaction
 from ._view import Observer, View
 from ._watch import Watch
 
-__all__ = ["Client", "Lease", "Lock", "Members", "Observer", "Registration", "Scope", "Transaction", "Users", "View", "Watch"]
+__all__ = ["Client", "Job", "Lease", "Lock", "Members", "Observer", "Queue", "Registration", "Scope", "Transaction", "Users", "View",
+           "Watch"]
 
 
 class Client(_client.Client):

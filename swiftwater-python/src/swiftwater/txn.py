@@ -9,14 +9,14 @@ import copy
 from collections.abc import Iterable
 from typing import Any
 
-from ._requests import LeaseLike, increment_request, set_request
+from ._requests import LeaseLike, QueueLike, increment_request, put_request, set_request
 from ._steps import AnySpace, Condition, Operation, Result, build, transact_request
 from ._values import Data, select, to_bytes, to_key
 from .v1 import kv_pb2 as kv
 
 __all__ = [
     "Condition", "Operation", "Result", "absent", "append", "append_item", "created", "delete", "delete_all", "delete_range", "exists",
-    "get", "increment", "length", "range", "revision", "set", "transact", "value", "version",
+    "get", "increment", "length", "put", "range", "revision", "set", "transact", "value", "version",
 ]
 _RELATIONS = {"==": "EQUAL", "!=": "NOT_EQUAL", "<": "LESS", ">": "GREATER"}
 
@@ -126,6 +126,12 @@ def delete_range(prefix: Data | None = None, *, start: Data | None = None, end: 
 
 def delete_all() -> Operation:
     return _operation(delete_range=kv.DeleteRangeRequest(prefix=b""))
+
+
+def put(queue: QueueLike | Data, payload: object, *, id: Data | None = None, delay: float = 0) -> Operation:
+    """As `Queue.put`, for a queue of any scope, or for the name of one in the transaction's scope."""
+    kept = _kept(payload)
+    return Operation(lambda space: kv.Operation(put_job=put_request(space, queue, kept, id, delay)))
 
 
 def transact(*operations: Operation | kv.Operation, when: Iterable[Condition | kv.Comparison] = (),
