@@ -34,6 +34,7 @@ from . import (
     turn_cost,
     typescript_client,
     watch,
+    work_queue,
 )
 from .rig.base import ROOT, Failure, note
 from .rig.session import Rig
@@ -43,7 +44,7 @@ BENCHMARKS = {
     "requests": requests, "reads": reads, "json": json_api, "tls": tls, "watch": watch, "history": history, "big-state": big_state,
     "pages": pages, "archive": archive, "hot-functions": hot_functions, "sick-member": sick_member, "turn-cost": turn_cost,
     "clients": clients, "python": python_client, "typescript": typescript_client, "breadth": breadth, "many-watches": many_watches,
-    "peers": peers, "distance": distance, "interfaces": interfaces,
+    "peers": peers, "distance": distance, "interfaces": interfaces, "queue": work_queue,
 }
 # Programs of Tests/python, which use the fault injection of the test suites.
 FAULT_TESTS = {

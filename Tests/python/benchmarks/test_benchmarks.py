@@ -73,6 +73,14 @@ def test_interfaces_measures_every_feature(rig, directory):
         "Python": 12, "asyncio": 14, "TypeScript": 14, "JSON": 12, "etcd's API": 10, "Command line": 10, "etcd": 10, "etcdctl": 9}
 
 
+def test_queue_measures_jobs_commits_and_latency_on_swiftwater(rig, directory):
+    """The other libraries are left out, so that nothing is downloaded."""
+    rig.run(ROOT / "scripts/bench", "queue", "--programs", rig.binaries, "--data-dir", directory, "--libraries", "swiftwater",
+            "--scale", "0.02", "--rounds", "1", "--json", directory / "results.json", status=0, timeout=280)
+    figures = json.loads((directory / "results.json").read_text())["swiftwater"]
+    assert len(figures) == 8 and all(figure > 0 for figure in figures.values())
+
+
 def test_distance_delays_the_members_of_both_stores(rig, directory):
     if not suites.can_isolate() or not os.access("/dev/net/tun", os.R_OK | os.W_OK):
         pytest.skip("delaying packets needs namespaces and /dev/net/tun")
