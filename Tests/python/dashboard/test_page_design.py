@@ -5,7 +5,7 @@ import re
 from dashboard_page import choose, photograph
 from expect import equal, true
 
-VIEWS = ["cluster", "top", "log", "keys", "leases", "console", "lab", "members", "users"]
+VIEWS = ["cluster", "top", "log", "keys", "leases", "queues", "console", "lab", "members", "users"]
 
 
 def test_charts_have_axes_units_percentiles_and_a_readout(page, members):

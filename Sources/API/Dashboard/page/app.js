@@ -14,6 +14,7 @@ import { LeasesView } from './leases.js';
 import { Load } from './load.js';
 import { LogView } from './log.js';
 import { MembersView } from './members.js';
+import { QueuesView } from './queues.js';
 import { relay } from './relay.js';
 import { Assessor, drawRemedies, remediesIn } from './remedy.js';
 import { route } from './route.js';
@@ -43,6 +44,7 @@ const views = {
   log,
   keys: new KeysView(history, api, clock, may.roots),
   leases: new LeasesView(api),
+  queues: new QueuesView(api, may.roots),
   console: !relay?.read_only && new ConsoleView(history, feed, api),
   lab: may.administers && !relay && new LabView(history, feed, api, clock, story, log),
   members: may.administers && new MembersView(api),

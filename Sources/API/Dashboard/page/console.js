@@ -207,7 +207,7 @@ export function brief(entry) {
   if (entry.members) return entry.members.map(({ name, voter, priority }) => `${name}${voter ? '' : ' (learner)'}${priority ? ` (priority ${priority})` : ''}`).join(', ');
   if (entry.delta) return `if …; set ${shown(entry.delta.key)} (${entry.delta.value_size} bytes, as a delta of revision ${entry.delta.base_revision})`;
   const lines = (entry.operations ?? []).map((one) => [
-    one.operation, one.key === undefined ? '' : shown(one.key),
+    one.operation, shown(one.key ?? one.queue ?? ''),
     holdsSecret(one) ? MASK : one.data !== undefined ? clip(quoted(one.data)) : one.list ? clip(`[${one.list.map(quoted)}]`) : one.suffix !== undefined ? clip(quoted(one.suffix))
       : one.item !== undefined ? clip(quoted(one.item)) : '',
   ].filter(Boolean).join(' '));

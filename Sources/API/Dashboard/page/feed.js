@@ -202,7 +202,7 @@ export class Refused extends Error {
 const exact = (_, value, { source } = {}) => (source && Number.isInteger(value) && !Number.isSafeInteger(value) ? JSON.rawJSON(source) : value);
 export const digits = (integer) => integer.rawJSON ?? String(integer);
 
-const READS = /^\/v1\/(kv\/(get|keys|range|usage|search|strlen|ping)|lease\/(list|time-to-live))$/;
+const READS = /^\/v1\/(kv\/(get|keys|range|usage|search|strlen|ping)|lease\/(list|time-to-live)|queue\/(list|show))$/;
 
 export class API {
   constructor(feed) { this.feed = feed; }

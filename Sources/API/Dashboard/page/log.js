@@ -133,8 +133,8 @@ export class LogView {
     this.chosen = id;
     text($('#lab-entry'), `Entry ${number(entry.index)} on ${name}: ${entry.operations ? '' : kindOf(entry)} ${brief(entry)}`);
     const operation = (one) => {
-      const content = one.data ?? one.suffix ?? one.item;
-      return `${one.operation} ${one.key === undefined ? '' : shown(one.key)} ${one.list ? `[${one.list.map(quoted)}]` : content === undefined ? '' : shown(content)}`
+      const content = one.data ?? one.suffix ?? one.item ?? one.payload;
+      return `${one.operation} ${shown(one.key ?? one.queue ?? '')} ${one.list ? `[${one.list.map(quoted)}]` : content === undefined ? '' : shown(content)}`
         + (one.size ? ` … (${number(one.size)} bytes)` : '') + (one.at_revision ? `--at ${one.at_revision}` : '');
     };
     const otherwise = (entry.otherwise ?? []).map(operation);
