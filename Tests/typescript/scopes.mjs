@@ -156,6 +156,18 @@ const CALLS = {
     await lock.release();
     return count;
   },
+  async queue(way, a) {
+    const queue = way.db.queue(way.key("jobs"));
+    const stop = new AbortController();
+    const put = await queue.put(a.key);
+    const stored = await way.db.count(way.key("jobs/"));
+    async function handler(job) {
+      stop.abort();
+      await job.commit((tx) => tx.set(way.key("payload"), job.payload));
+    }
+    await queue.work(handler, { signal: stop.signal });
+    return [put, stored, await queue.counts()];
+  },
   async campaign(way, a) {
     const lock = await way.db.campaign(way.name("office"), a.value);
     for await (const leader of way.db.observe(way.name("office"))) return [leader, await lock.release()];

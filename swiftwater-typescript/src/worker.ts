@@ -10,8 +10,6 @@ import { milliseconds } from "./values.js";
 import { childOf, ignore, onAbort, sleep } from "./waiting.js";
 
 const MOST_CLAIMS = 1024;
-// With so many errors of 1 KiB, a request stays within its limit however JSON escapes them.
-const MOST_ERRORS = 256;
 const TAKE_WAIT = 10_000;
 // No event tells that a queue has become empty.
 const EMPTY_POLL = 200;
@@ -206,9 +204,7 @@ export class Worker<P, V> {
   /** Returns the claims that need no further Finish. Sending a result again is harmless, because it has the claim's token. */
   async #finishSome(): Promise<Set<Claim>> {
     const { transport, finish } = this.context;
-    const held = this.#ended.filter(({ claim }) => !claim.lease.ended.aborted);
-    const errors = held.filter(({ result }) => result.error !== undefined).length;
-    const batch = held.slice(0, errors > MOST_ERRORS ? MOST_ERRORS : MOST_CLAIMS);
+    const batch = this.#ended.filter(({ claim }) => !claim.lease.lost.aborted).slice(0, MOST_CLAIMS);
     const signal = batch[0]?.claim.lease.lost;
     if (!signal) return new Set();
     try {
