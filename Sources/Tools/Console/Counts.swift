@@ -10,3 +10,5 @@ package func grouped(_ number: UInt64) -> String {
 
 /// "1 key", "2,500 keys".
 package func countedKeys(_ count: Int) -> String { count == 1 ? "1 key" : "\(grouped(UInt64(count))) keys" }
+
+package func countedJobs(_ count: Int) -> String { count == 1 ? "1 job" : "\(grouped(UInt64(count))) jobs" }

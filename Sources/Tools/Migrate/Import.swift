@@ -21,6 +21,8 @@ struct ImportArguments: ParsableCommand {
             needs --leased skip to omit them, or --leased keep to make them permanent. A listing made with --keys-only or --limit, \
             or one with Consul's flags, needs --accept-loss. The import is not atomic; if it fails, it lists the records that were written.
 
+            The jobs of a work queue run again, at once. Their claims and delays are never imported, nor are the kept IDs of finished jobs.
+
             --from-etcd creates the data directory of a new cluster's first member, like swiftwater restore. SOURCE is a running etcd \
             (HOST:PORT,…), a file from etcdctl snapshot save, or the data directory of a stopped etcd, whose log is replayed. Keys \
             keep their values, leases, revisions and versions. Users, roles and passwords are imported too, and authentication \

@@ -29,6 +29,9 @@ struct RevertArguments: ParsableCommand {
             A key of a live lease may be a lock, an election or a registration. It is left alone and listed, and the exit status is 2, \
             unless you pass --include-leased. That covers keys set with --ttl, and deleted keys whose lease is still live.
 
+            In a work queue, restored jobs run again, at once, with all their attempts. Claims and delays are deleted with their jobs, \
+            and never written. A job that exists both then and now stays as it is.
+
             A Kubernetes object that exists under another UID is never overwritten. If a controller regenerated it, it is deleted and \
             restored. A volume claim is left alone, and other objects need --replace-recreated. If a namespace is still being \
             deleted, do not wait: the revert stops the deletion, which saves the volumes that are left.

@@ -13,7 +13,7 @@ struct RevertPlan: Sendable {
 
         let key: Bytes
         /// Nil: the key did not exist.
-        let value: Value?
+        var value: Value?
         var lease: UInt64
         /// The key's present revision, 0 if it does not exist. The write happens only while this holds.
         var modified: UInt64
@@ -32,10 +32,17 @@ struct RevertPlan: Sendable {
         var isOtherObject = false
         /// The writer pauses before each wave but the first; see `KubernetesOrder`.
         var wave = 0
+        let queueKey: JobKey?
+        /// The key of the job's ID is not among the reverted keys, so it changes with the job.
+        var includesID = false
+        /// The revision that created the present key.
+        let presentCreated: UInt64
 
         init(_ key: Bytes, from now: KeyEntry?, to old: KeyEntry?, _ layout: KubernetesLayout) {
             (self.key, value, lease, modified, created) = (key, old?.value, old?.lease ?? 0, now?.modified ?? 0, old?.created ?? 0)
             isLeased = (now?.lease ?? 0) != 0
+            presentCreated = now?.created ?? 0
+            queueKey = JobKey(key, value: now?.value ?? old?.value, isLeased: isLeased || lease != 0)
             (hasSameValue, presentBytes) = (old?.value == now?.value, Self.bytes(key, now?.value, lease: now?.lease ?? 0))
             if let now { presentSize = KeySize(keys: 1, bytes: key.count + now.value.size) }
             guard key.hasPrefix(layout.root), !hasSameValue else { return }
@@ -58,8 +65,21 @@ struct RevertPlan: Sendable {
         var pastSize: KeySize { value.map { KeySize(keys: 1, bytes: key.count + $0.size) } ?? KeySize() }
         var growth: Int { Self.bytes(key, value, lease: lease) - presentBytes }
 
+        var restoresJob: Bool { queueKey?.folder == .jobs && value != nil }
+        /// Writes that free space come first, so that a full store can be reverted. Jobs come last, because workers take them at once.
+        var stage: Int { restoresJob ? 2 : growth > 0 ? 1 : 0 }
+
+        /// Each Take writes a job's key, but it stays the job of the preview.
+        var isUnchanged: Condition {
+            Condition(.key(key), .equal, queueKey?.folder == .jobs ? .created(presentCreated) : .modified(modified))
+        }
+
         func operation(value: Value?, lease: UInt64) -> Operation {
-            value.map { Operation.setting(key, to: $0, lease == 0 ? nil : .granted(id: lease)) } ?? .delete(key: key)
+            if let queueKey, queueKey.folder != .ids {
+                let idUpdate = includesID ? queueKey.updateOfID(isRestored: value != nil) : []
+                return .transact(Transaction(queueKey.replacement(with: value) + idUpdate))
+            }
+            return value.map { Operation.setting(key, to: $0, lease == 0 ? nil : .granted(id: lease)) } ?? .delete(key: key)
         }
 
         static func bytes(_ key: Bytes, _ value: Value?, lease: UInt64) -> Int {
@@ -101,6 +121,10 @@ struct RevertPlan: Sendable {
             liveLeases = Set(try await client.withinRate { () async throws(ClientError) in try await client.leases() }.map(\.id))
         }
         for var change in differences {
+            if let queueKey = change.queueKey {
+                add(change, of: queueKey, within: ranges)
+                continue
+            }
             let hasEnded = change.lease != 0 && !liveLeases.contains(change.lease)
             if hasEnded, change.hasSameValue { continue }
             let mayHaveHolder = !includesLeased && !layout.isEvent(change.key)
@@ -116,6 +140,20 @@ struct RevertPlan: Sendable {
                 changes.append(change)
             }
         }
+    }
+
+    /// Claims and delays only ever go with their jobs. The leases of a queue's keys guard no lock, so no flag applies to them.
+    private mutating func add(_ planned: Change, of key: JobKey, within ranges: [KeyRange]) {
+        guard !key.isHold else { return }
+        var change = planned
+        if key.folder == .ids, change.lease != 0 {
+            // The ID was only kept, for a job that had succeeded, and that lease is gone.
+            guard change.modified != 0, !change.isLeased else { return }
+            change.value = nil
+        }
+        change.lease = 0
+        change.includesID = key.idKey.map { id in !ranges.contains { $0.contains(id) } } ?? false
+        changes.append(change)
     }
 
     /// Makes the plan against the current keys, and applies Kubernetes' rules.
@@ -134,9 +172,9 @@ struct RevertPlan: Sendable {
         return plan
     }
 
-    /// Writes that free space come first, so that a full store can be reverted. A namespace has an order of its own.
+    /// By stage. A namespace has an order of its own.
     func writes(_ rules: KubernetesRevert) -> [Change] {
-        rules.namespace != nil ? changes : changes.filter { $0.growth <= 0 } + changes.filter { $0.growth > 0 }
+        rules.namespace != nil ? changes : changes.sorted { $0.stage < $1.stage }
     }
 
     /// Takes from `past` what stands before or among `present`.

@@ -21,7 +21,9 @@ struct RevertReport {
 
     private func keys(left reason: KubernetesRevert.Reason) -> [Bytes] { plan.leftAlone.filter { $0.reason == reason }.map(\.key) }
 
-    private var warnings: [String] { scope.kubernetes.warnings(plan) + plan.warnings }
+    private var warnings: [String] {
+        scope.kubernetes.warnings(plan) + plan.warnings + JobKey.notice(ofRestored: plan.changes.count(where: \.restoresJob))
+    }
 
     /// Why the revert is incomplete even if every write succeeds.
     var shortfall: ToolError? {

@@ -55,10 +55,10 @@ struct RevertWriter: Sendable {
                 continue
             }
             var bytes = 0
-            let grows = rest[rest.startIndex].growth > 0
+            let stage = rest[rest.startIndex].stage
             let group = rest.prefix(isOrdered ? 1 : Self.atOnce.writes).prefix { change in
                 defer { bytes += change.key.count + (change.value?.size ?? 0) }
-                return bytes < Self.atOnce.bytes && (change.growth > 0) == grows
+                return bytes < Self.atOnce.bytes && change.stage == stage
             }
             rest.removeFirst(group.count)
             let fates = blocking {
@@ -128,8 +128,7 @@ struct RevertWriter: Sendable {
         while true {
             let operation = change.operation(value: value, lease: lease)
             do throws(ClientError) {
-                let isUnchanged = Condition(.key(change.key), .equal, .modified(change.modified))
-                return try await client.transact(if: [isUnchanged], then: [operation]).succeeded ? .written : .conflict
+                return try await client.transact(if: [change.isUnchanged], then: [operation]).succeeded ? .written : .conflict
             } catch {
                 if error.isRateLimit, !interruption.isRequested {
                     await sleep(.milliseconds(250))

@@ -97,7 +97,7 @@ final class BatchWriter {
         var (done, width) = (0, records.count)
         while done < records.count {
             let part = records[done...].prefix(width)
-            let operations = part.map { Operation.setting($0.key, to: $0.value, nil) }
+            let operations = part.map(\.operation)
             do throws(ClientError) {
                 if interruption.isRequested { throw ClientError(.cancelled(isCertain: true)) }
                 let transaction = isDryRun ? Transaction([.ping], otherwise: operations) : Transaction(if: [], operations)

@@ -16,6 +16,8 @@ struct KeyImport {
     private struct Survey {
         var keys = 0
         var leased = 0
+        var skipped = 0
+        var jobs = 0
         var largest: ImportRecord?
         /// The number and size of the record that makes the longest request.
         var longest = (number: 0, size: 0)
@@ -51,7 +53,7 @@ struct KeyImport {
         }
     }
 
-    private func skips(_ record: ImportRecord) -> Bool { record.isLeased && leased == .skip }
+    private func skips(_ record: ImportRecord) -> Bool { record.isLeased && leased == .skip || record.isQueueState }
 
     private func validate(_ file: ImportFile) throws(ToolError) -> Survey {
         if let refusal = Compression.refusal(of: file.name, startingWith: file.start(count: Compression.startBytes)) {
@@ -60,9 +62,13 @@ struct KeyImport {
         var survey = Survey()
         let losses = try RecordReader.read(file) { record in
             bar.show(file.position, of: file.size, "validated \(countedKeys(record.number))")
-            if record.isLeased { survey.leased += 1 }
-            guard !skips(record) else { return }
+            if record.isLeased, !record.isQueueState { survey.leased += 1 }
+            guard !skips(record) else {
+                survey.skipped += 1
+                return
+            }
             survey.keys += 1
+            if JobKey(record)?.folder == .jobs { survey.jobs += 1 }
 
             if record.size > survey.longest.size { survey.longest = (record.number, record.size) }
             if record.value.size > survey.largest?.value.size ?? 0 { survey.largest = record }
@@ -74,8 +80,8 @@ struct KeyImport {
                 hint: "pass --leased skip to omit such keys, or --leased keep to make them permanent, which blocks a lock for ever",
                 code: .usage)
         }
-        survey.warnings = losses
-        if survey.keys + survey.leased == 0 {
+        survey.warnings = losses + JobKey.notice(ofRestored: survey.jobs)
+        if survey.keys + survey.skipped == 0 {
             survey.warnings.append("the input is empty or has no keys; check the command that produced it")
         }
         if survey.leased > 0, leased == .keep { survey.warnings.append("\(countedKeys(survey.leased)) will not expire") }
@@ -158,7 +164,7 @@ struct KeyImport {
     }
 
     private func summary(_ survey: Survey) -> Printed {
-        let skipped = leased == .skip ? survey.leased : 0
+        let skipped = survey.skipped
         guard !isJSON else {
             return Printed(
                 line: JSONText.of([("keys", survey.keys), ("skipped", skipped), ("dry_run", isDryRun), ("warnings", survey.warnings)]).text)
@@ -185,5 +191,15 @@ struct KeyImport {
         if !unknown.isEmpty { lines.append("possibly written: records \(list(unknown))") }
         lines.append(lines.isEmpty ? "nothing was written" : "no other record was written; run the import again to complete it")
         return ToolError(failure.description, hint: lines.joined(separator: "\n"), code: failure.code).printed
+    }
+}
+
+extension ImportRecord {
+    /// A claim, a delay, or the kept ID of a finished job. None of these means anything without its lease.
+    fileprivate var isQueueState: Bool { JobKey(self).map { $0.isHold || $0.folder == .ids && isLeased } ?? false }
+
+    var operation: Operation {
+        guard let job = JobKey(self), job.folder != .ids else { return .set(key: key, value: value) }
+        return .transact(Transaction(job.replacement(with: value)))
     }
 }
