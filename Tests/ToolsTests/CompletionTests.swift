@@ -14,6 +14,7 @@ struct CompletionTests {
             switch lookup {
             case .keys(let prefix): keys.filter { $0.hasPrefix(prefix) }
             case .members: ["n1", "n2", "north"]
+            case .queues: ["mail"]
             }
         }
     }
@@ -44,6 +45,8 @@ struct CompletionTests {
             ("set k v --if-a", "set k v --if-absent "), ("if re", "if revision "), ("if absent gre", "if absent greeting "),
             ("STAT", "status "), ("GET gre", "GET greeting "), ("get GRE", ""), ("transaction i", "if increment"),
             ("lease", "lease leases"), ("lease k", "lease keep-alive "),
+            ("que", "queue "), ("queue p", "queue put "), ("queue show m", "queue show mail "), ("help queue w", "help queue work "),
+            ("queue show mail --state de", "dead delayed"), ("transaction que", "transaction queue "),
         ])
     func finishes(typed: String, expected: String) { #expect(line(typed) == expected) }
 

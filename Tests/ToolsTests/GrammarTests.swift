@@ -248,7 +248,7 @@ struct GrammarTests {
         #expect(
             throws: UsageError(
                 "operation 1: 'status' cannot be part of a transaction",
-                hint: "expected one of: get, set, strln, del, append, increment, keys")
+                hint: "expected one of: get, set, strln, del, append, increment, keys, queue put")
         ) { try grammar.parse(line: "status; get a") }
         #expect(throws: UsageError("the ' at column 7 is never closed")) { try grammar.parse(line: "set a 'b; get a") }
         #expect(throws: UsageError("operation 2: 'if' must come before the operations")) { try grammar.parse(line: "ping; if absent a") }

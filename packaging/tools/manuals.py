@@ -46,7 +46,7 @@ def read(programs, name, summary):
 
 def subcommands(programs, top):
     for term, summary in top.rows():
-        if found := re.match(r"(?!swiftwater)(lab )?[a-z][\w-]*", term):
+        if found := re.match(r"(?!swiftwater)(lab |queue )?[a-z][\w-]*", term):
             yield read(programs, f"{top.name} {found[0]}", summary)
 
 

@@ -45,6 +45,9 @@ struct Arguments {
     /// Commands with values of the user's own take no options after their first word.
     private var takesFreeValues: Bool { reference.arguments.contains(.value) || reference.name == "transaction" }
 
+    /// The first word of a command that takes a value, for messages.
+    private var firstWord: String { reference.arguments.first == .queue ? "the name" : "the key" }
+
     /// Whether another word would be one too many: what looks like an option then is one.
     private var isComplete: Bool {
         let count = words.count + (values["--file"] == nil ? 0 : 1)
@@ -78,7 +81,7 @@ struct Arguments {
             } else if isFileOption(word), words.count == 1, !flags.contains("--list") {
                 // Only as two words, so that a value such as `--file=/etc/passwd` cannot read a file.
                 guard !word.array.contains(UInt8(ascii: "=")) else {
-                    throw UsageError("after the key, write --file PATH", hint: "to store the text itself, put -- before the key")
+                    throw UsageError("after \(firstWord), write --file PATH", hint: "to store the text itself, put -- before \(firstWord)")
                 }
                 try readOption(word, &rest)
             } else if takesFreeValues, !words.isEmpty, !(isComplete && isKnown(word)) {
@@ -94,8 +97,8 @@ struct Arguments {
     private func refuseKnownOption(_ word: Bytes) throws(UsageError) {
         guard known.contains(where: { Bytes(utf8: $0.name) == word }) else { return }
         throw UsageError(
-            "\(reference.name): \(word) must come before the key",
-            hint: "to store the word '\(word)' itself, put -- before the key")
+            "\(reference.name): \(word) must come before \(firstWord)",
+            hint: "to store the word '\(word)' itself, put -- before \(firstWord)")
     }
 
     private mutating func readOption(_ word: Bytes, _ rest: inout ArraySlice<Bytes>) throws(UsageError) {
@@ -170,7 +173,7 @@ struct Arguments {
         guard isOneShot, wordsBeforeDashes ?? 2 > 1, word == "-" else { return word }
         throw UsageError(
             "\(reference.name): the value - is ambiguous",
-            hint: "to read standard input, use --file -; to store the text itself, put -- before the key")
+            hint: "to read standard input, use --file -; to store the text itself, put -- before \(firstWord)")
     }
 
     private func contents(of file: Bytes) throws(UsageError) -> Bytes {

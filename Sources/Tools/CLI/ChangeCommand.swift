@@ -33,11 +33,8 @@ struct ChangeCommand: Sendable {
 
     /// Waits for its end. When the task is cancelled, the command is ended too.
     func run() async throws(ToolError) -> ChildProcess.Ending {
-        // A write to a pipe would block for as long as a daemon of the command holds the other end.
-        let file = openMemoryFile()
-        guard file >= 0 else { throw ToolError(cannot: "create", "the command's input") }
+        let file = try openInput(input)
         defer { close(file) }
-        guard write(input, to: file), lseek(file, 0, SEEK_SET) == 0 else { throw ToolError(cannot: "write", "the command's input") }
         let ending = BlockingBox<ChildProcess.Ending>()
         let child = try ChildProcess(shell: command, environment: environment, input: file) { ending.put($0) }
         return await child.ended(ending)

@@ -34,25 +34,25 @@ struct Descendants: Sendable {
     /// Makes this process, instead of init, the parent of its orphaned descendants.
     static func adoptOrphans(_ isOn: Bool) { _ = prctl(.setChildSubreaper, isOn ? 1 : 0) }
 
-    /// Reaps the orphans that have ended, and leaves `child` to its owner. Returns whether any descendant may be left.
-    func reapOrphans(except child: pid_t?) -> Bool {
+    /// Reaps the orphans that have ended, and returns whether any may be left. `others` are children that do not count.
+    func reapOrphans(except others: Set<pid_t>) -> Bool {
         // An orphan may have started another process during the scan, so only an empty scan proves that none is left.
         while true {
-            let children = scan().filter { $0.parent == getpid() }
-            let reaped = children.count { $0.id != child && waitpid($0.id, nil, WNOHANG) > 0 }
+            let children = scan(except: others).filter { $0.parent == getpid() }
+            let reaped = children.count { waitpid($0.id, nil, WNOHANG) > 0 }
             if reaped == 0 { return !children.isEmpty }
         }
     }
 
     /// Sends a signal to all of them but `spared`, and returns their IDs. They are stopped meanwhile, so that no new process escapes, and so
-    /// that the commands which their signal handlers start get no signal.
-    func terminate(with signal: Int32, sparing spared: pid_t? = nil) -> [pid_t] {
+    /// that the commands which their signal handlers start get no signal. `others` and their descendants do not count.
+    func terminate(with signal: Int32, sparing spared: pid_t? = nil, except others: Set<pid_t> = []) -> [pid_t] {
         var stopped: [pid_t] = []
         // A scan can miss a process whose parent exits during it, so the first scan without news is not the last.
         var quietScans = 0
         for _ in 0..<Self.maxScans where quietScans < 2 {
             let known = Set(stopped)
-            let found = scan().map(\.id).filter { !known.contains($0) && $0 != spared }
+            let found = scan(except: others).map(\.id).filter { !known.contains($0) && $0 != spared }
             for id in found { kill(id, SIGSTOP) }
             stopped += found
             quietScans = found.isEmpty ? quietScans + 1 : 0
@@ -65,11 +65,11 @@ struct Descendants: Sendable {
     }
 
     /// Parents come before their children. Includes zombies.
-    private func scan() -> [Process] {
+    private func scan(except others: Set<pid_t> = []) -> [Process] {
         var info = siginfo_t()
         let hasChildren = waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0
         guard hasChildren else { return [] }
-        let processes = Self.allIDs().compactMap(Process.init).filter { earlier[$0.id] != $0.startTime }
+        let processes = Self.allIDs().filter { !others.contains($0) }.compactMap(Process.init).filter { earlier[$0.id] != $0.startTime }
         var children = Dictionary(grouping: processes, by: \.parent)
         var found: [Process] = []
         var parents = [getpid()]

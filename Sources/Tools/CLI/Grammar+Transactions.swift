@@ -42,9 +42,10 @@ extension Grammar {
                 case .request(.read): throw UsageError("--consistency is not allowed in a transaction")
                 case .request(.conditionalSet): throw UsageError("in a transaction, put conditions first: if absent K; set K V")
                 default:
+                    let name = words.prefix(words[0].keyword == CommandReference.queue ? 2 : 1).map(\.description).joined(separator: " ")
                     throw UsageError(
-                        "'\(words[0])' cannot be part of a transaction",
-                        hint: "expected one of: get, set, strln, del, append, increment, keys")
+                        "'\(name)' cannot be part of a transaction",
+                        hint: "expected one of: get, set, strln, del, append, increment, keys, queue put")
                 }
             } catch {
                 let position = lines.map { "line \($0[place])" } ?? "operation \(place + 1)"

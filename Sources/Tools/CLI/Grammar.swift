@@ -79,8 +79,7 @@ package struct Grammar: Sendable {
         guard let first = words.first else { throw UsageError("missing command", hint: "try: help") }
         var name = first.keyword
         var rest = words.dropFirst()
-        if name == CommandReference.lab {
-            // What the laboratory does is named by two words.
+        if CommandReference.groups.contains(name) {
             guard let second = rest.popFirst(), second != "--help", second != "-h" else {
                 return Line(command: .help(about: name), connection: Connection())
             }
@@ -104,7 +103,8 @@ package struct Grammar: Sendable {
             return UsageError("'\(name)' runs from the shell", hint: "leave with Ctrl-D, then: swiftwater \(name)")
         }
         let near = Habits.hint(forCommand: name) ?? CommandReference.nearest(to: name, in: known).map { "did you mean: \($0)" }
-        return UsageError("unknown command '\(name)'", hint: near ?? "try: \(helpCommand)")
+        let group = CommandReference.groups.first { name.hasPrefix($0 + " ") }.map { " " + $0 } ?? ""
+        return UsageError("unknown command '\(name)'", hint: near ?? "try: \(helpCommand)\(group)")
     }
 
     private var helpCommand: String { place == .prompt ? "help" : "swiftwater help" }
@@ -114,7 +114,9 @@ package struct Grammar: Sendable {
         case "help":
             try arguments.expect(0...2)
             let words = arguments.words.map(\.keyword)
-            guard words.count < 2 || words[0] == CommandReference.lab else { throw Self.wrongCount(name, "expected one command name") }
+            guard words.count < 2 || CommandReference.groups.contains(words[0]) else {
+                throw Self.wrongCount(name, "expected one command name")
+            }
             return .help(about: words.isEmpty ? nil : words.joined(separator: " "))
         case "exit":
             try arguments.expect(0...0)
@@ -143,6 +145,8 @@ package struct Grammar: Sendable {
             return .request(.finalizeUpgrade)
         case _ where name.hasPrefix(CommandReference.lab + " "):
             return .request(.lab(try LabOrder(String(name.dropFirst(CommandReference.lab.count + 1)), arguments)))
+        case _ where name.hasPrefix(CommandReference.queue + " "):
+            return .request(try QueueOrder.request(arguments.reference.lastWord, arguments))
         default:
             return .request(try request(name, arguments))
         }

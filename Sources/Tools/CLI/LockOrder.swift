@@ -95,14 +95,14 @@ extension Runner {
         let command = SupervisedCommand()
         let hasReportedLoss = Atomic(false)
         @Sendable func onLoss(_ loss: LockLoss) {
-            command.lockWasLost()
+            command.stop()
             hasReportedLoss.store(true, ordering: .relaxed)
             writeErrors(failed(order.explanation(of: loss)).errors)
         }
         do {
             return try await client.withLock(order.name, value: value, ttl: order.ttl, until: deadline, onLoss: onLoss) { [self] held in
                 guard order.command.isEmpty else {
-                    return Printed(code: try await command.run(order.command, environment: Self.environment(of: held)).exitCode)
+                    return Printed(code: try await command.run(order.command, environment: Self.environment(of: held)).ending.exitCode)
                 }
                 var goesOn = write(line(held))
                 // Hours, until it is cancelled.

@@ -49,6 +49,7 @@ package struct Runner: Sendable {
                 // The API deletes ranges only in transactions.
                 let answer = try await client.transact(Transaction([.deleteRange(keys)]))
                 return ResultPrinter(style).printed(answer.results[0], of: .deleteRange(keys), revision: answer.revision)
+            case .operation(.queue(let operation)): return try await put(operation)
             case .operation(let operation):
                 let (result, revision) = try await client.perform(operation)
                 return ResultPrinter(style).printed(result, of: operation, revision: revision)
@@ -75,6 +76,7 @@ package struct Runner: Sendable {
             case .du(let order): return try await usage(order)
             case .quota(let order): return try await run(order)
             case .lock(let order): return try await lock(order)
+            case .queue(let order): return try await run(order)
             case .status: return ClusterPrinter(style).status(await currentReports(), signInFailure: signInFailure)
             case .health: return await health()
             case .endpointHealth(let ofCluster): return try await endpointHealth(ofCluster: ofCluster)

@@ -115,7 +115,7 @@ extension Request {
     /// Whether it goes on until somebody ends it.
     var isEndless: Bool {
         switch self {
-        case .watch, .lock: true
+        case .watch, .lock, .queue(.work): true
         default: false
         }
     }

@@ -7,10 +7,11 @@ extension Client {
     /// Makes a call until it is answered, judged, or out of time.
     ///
     /// `isSafe`: it changes nothing, so that it may be sent again whatever became of it. So may a write in a session. `since`:
-    /// when the caller began, if it did something before. `writesLog`: a safe call that takes as long as a write.
+    /// when the caller began, if it did something before. `writesLog`: a safe call that takes as long as a write. `wait`: how long
+    /// a member may hold the call on purpose.
     func call(
         _ path: MethodPath, _ message: Bytes, isSafe: Bool, in session: WriteSession? = nil, since first: Instant? = nil,
-        timeout: Interval? = nil, writesLog: Bool = false
+        timeout: Interval? = nil, writesLog: Bool = false, wait: Interval = .zero
     ) async throws(ClientError) -> Bytes {
         let began = loop.now
         let deadline = began + (timeout ?? options.timeout)
@@ -31,7 +32,7 @@ extension Client {
                 guard left > .zero else { throw error(doubt.map { .outcomeUnknown($0) } ?? .noAnswer) }
                 let token = etcdToken
                 let sent = loop.now
-                let result = await attempt(endpoint, path, message, timeout: isSafe || session != nil ? min(left, patience) : left)
+                let result = await attempt(endpoint, path, message, timeout: isSafe || session != nil ? min(left, wait + patience) : left)
                 passOverIfSilent(endpoint, result.status, since: sent)
                 if try await renews(token, refusedWith: result.status, at: path) { break }
                 if await pausesForRateLimit(result.status, until: deadline) {

@@ -26,6 +26,21 @@ final class LeaseExpiry: Sendable {
     func extend(to instant: Instant) { end.withLock { $0 = instant } }
 }
 
+/// A lease, and how long it certainly lasts.
+package struct TimedLease: Sendable {
+    package let lease: Lease
+    let expiry: LeaseExpiry
+
+    /// The time counts from now, so make it before the lease is requested, or renew it at once.
+    package init(_ lease: Lease) {
+        self.lease = lease
+        expiry = LeaseExpiry(BootClock.now + .milliseconds(max(lease.ttlMs, 1)))
+    }
+
+    package var ttl: Interval { .milliseconds(lease.ttlMs) }
+    package var left: Interval { expiry.left }
+}
+
 extension Client {
     /// Begins a lease, which ends when it was not kept alive for its time to live (1 second to 365 days).
     public func grant(ttl: Interval) async throws(ClientError) -> Lease {
@@ -46,9 +61,9 @@ extension Client {
 
     /// Keeps a lease alive until it is lost, or the task is cancelled.
     @discardableResult
-    public func keepAlive(_ lease: Lease) async -> LeaseLoss {
-        await keepAlive(lease.id, LeaseExpiry(BootClock.now + .milliseconds(max(lease.ttlMs, 1))))
-    }
+    public func keepAlive(_ lease: Lease) async -> LeaseLoss { await keepAlive(TimedLease(lease)) }
+
+    package func keepAlive(_ timed: TimedLease) async -> LeaseLoss { await keepAlive(timed.lease.id, timed.expiry) }
 
     /// Timers stand still during a suspend, so the clock is read this often.
     private static let suspendCheck = Interval.seconds(1)

@@ -43,7 +43,7 @@ extension Client {
         _ name: Bytes, value: Bytes, ttl: Interval, until deadline: Instant, onLoss: @Sendable (LockLoss) -> Void,
         _ body: @escaping @Sendable (HeldLock) async throws -> Value
     ) async throws -> Value {
-        var place = try await grantPlace(ttl: ttl)
+        var place = try await grantTimedLease(ttl: ttl)
         let hasEntered = Atomic(false)
         while true {
             do {
@@ -70,7 +70,7 @@ extension Client {
                     if Task.isCancelled { await giveBack(lost) }
                     throw error
                 }
-                place = try await outlastingOutages(until: deadline) { () throws(ClientError) in try await grantPlace(ttl: ttl) }
+                place = try await outlastingOutages(until: deadline) { () throws(ClientError) in try await grantTimedLease(ttl: ttl) }
             } catch {
                 // In an outage, the lease ends by itself.
                 if ![.outOfTouch, .unconfirmed].contains(error as? LockLoss) { await giveBack(place.lease) }
@@ -79,20 +79,16 @@ extension Client {
         }
     }
 
-    private struct QueuePlace {
-        let lease: Lease
-        let expiry: LeaseExpiry
-    }
-
-    private func grantPlace(ttl: Interval) async throws(ClientError) -> QueuePlace {
+    /// If the task is cancelled, it leaves no lease behind.
+    package func grantTimedLease(ttl: Interval) async throws(ClientError) -> TimedLease {
         let lease = Lease(id: .random(in: 1..<(1 << 53)), ttlMs: ttl.milliseconds)
-        let expiry = LeaseExpiry(BootClock.now + ttl)
+        let timed = TimedLease(lease)
         do { try await grant(lease) } catch {
             // Without a connection, the revocation would only delay the caller's exit.
             if Task.isCancelled, channels.values.contains(where: { $0.state == .ready }) { await giveBack(lease) }
             throw error
         }
-        return QueuePlace(lease: lease, expiry: expiry)
+        return timed
     }
 
     /// Repeats `request` while no member answers it.
@@ -115,12 +111,12 @@ extension Client {
 
     /// Keeps the lease alive while `body` runs, and watches the key that `body` passes to its argument.
     private func whileKeeping<Value: Sendable>(
-        _ place: QueuePlace, _ body: @escaping @Sendable (@Sendable (Wire.LockStatus) -> Void) async throws -> Value,
+        _ place: TimedLease, _ body: @escaping @Sendable (@Sendable (Wire.LockStatus) -> Void) async throws -> Value,
         onLoss: (LockLoss) -> Void
     ) async throws -> Value {
         let (grants, grant) = AsyncStream.makeStream(of: Wire.LockStatus.self)
         // Not child tasks: a cancelled body keeps the lock until it has ended, and can still lose it.
-        let renewal = Task { await keepAlive(place.lease.id, place.expiry) }
+        let renewal = Task { await keepAlive(place) }
         let deletion = Task {
             for await status in grants { return try await waitUntilBroken(status) }
             throw CancellationError()
@@ -225,7 +221,7 @@ extension Client {
     private static let cleanupTimeout = Interval.seconds(5)
 
     /// Also when its task is cancelled. What cannot be revoked ends by itself.
-    private func giveBack(_ lease: Lease) async {
+    package func giveBack(_ lease: Lease) async {
         if !Task.isCancelled, (try? await revoke(lease.id)) != nil { return }
         guard Task.isCancelled else { return }
         _ = await Task { try? await revoke(lease.id, within: min(options.timeout, Self.cleanupTimeout)) }.value

@@ -9,7 +9,7 @@ package struct Interrupts {
 
     private static let received = Atomic(0)
 
-    /// How many signals other than SIGCHLD this process has handled.
+    /// How many signals this process has handled.
     package static var count: Int { received.load(ordering: .relaxed) }
 
     /// Signals that the caller ignores, as `nohup` does SIGHUP. They stay ignored, for children too. `main` reads this first.
@@ -28,7 +28,7 @@ package struct Interrupts {
             // The loop holds them until its thread stops.
             for signal in signals where !Self.ignoredAtStart.contains(signal) {
                 _ = SignalWatcher(loop, signal: signal) {
-                    if signal != SIGCHLD { Self.received.add(1, ordering: .relaxed) }
+                    Self.received.add(1, ordering: .relaxed)
                     handler(signal)
                 }
             }

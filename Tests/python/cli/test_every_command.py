@@ -18,7 +18,8 @@ pytestmark = [pytest.mark.suite(seconds=120), pytest.mark.timeout(900)]
 BEFORE = """set old value; set tail x; set doomed x; set undo/a x; set undo/b x; set tight/a x; set tight/b x
 set /registry/namespaces/shop {"metadata":{"uid":"shop"}}; set /registry/pods/shop/a {"metadata":{"uid":"first"}}"""
 SINCE = """del undo/a; del --prefix tight/; set /registry/pods/shop/a {"metadata":{"uid":"second"}}
-quota set tight/ --keys 1; quota set shut/ --keys 0; quota set spare/ --keys 1"""
+quota set tight/ --keys 1; quota set shut/ --keys 0; quota set spare/ --keys 1
+queue put chores floor --id sweep; queue put chores floor --id mop; queue put errands shopping"""
 USERS = """user add root; user add guest; user add ann; user add leaver; user grant root root; role add crew; role add spare
 role add unused; user grant ann crew; role grant crew read taken; auth enable"""
 
@@ -35,6 +36,7 @@ class Scene:
         cluster.start().cli(input=BEFORE.replace("; ", "\n"))
         lease, revision = cluster.json("lease", "grant", "1h")["id"], cluster.leader().status().revision
         cluster.cli(input=SINCE.replace("; ", "\n") + f"\nset leased x --lease {lease}")
+        cluster.cli("queue", "work", "chores", "--attempts", "1", "--until-empty", "--", "false")
         cluster.cli("backup", "old.backup")
         for name in "loose", "shut":
             (cluster.directory / f"{name}.jsonl").write_text(json.dumps({"key": f"{name}/a", "value": "imported"}))

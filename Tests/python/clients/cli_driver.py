@@ -5,7 +5,9 @@ import os
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
+from pathlib import Path
 
 SETTINGS = json.loads(sys.argv[1])
 # The command under a lock. It ends with its input, and reports SIGTERM.
@@ -19,7 +21,20 @@ echo "{\\"event\\": \\"held\\", \\"token\\": $SWIFTWATER_LOCK_TOKEN, \\"key\\": 
 read -r _
 exit 0
 """
-UNITS = {"by": "", "ttl": "s"}
+# The command of `queue work`. It prints each event as fields between tabs, and waits for files in $PROCEED.
+HANDLER = """
+trap 'printf "interrupted\\t%s\\n" "$SWIFTWATER_JOB_ID"; exit 1' TERM
+IFS= read -r payload
+printf 'started\\t%s\\t%s\\t%s\\t%s\\n' "$SWIFTWATER_JOB_ID" "$SWIFTWATER_JOB_ATTEMPT" "$SWIFTWATER_JOB_TOKEN" "$payload"
+for word in $payload; do
+    case $word.$SWIFTWATER_JOB_ATTEMPT in
+        hold.*) while [ ! -e "$PROCEED/$SWIFTWATER_JOB_ID" ]; do sleep 0.05; done ;;
+        fail.* | flaky.[12]) echo boom >&2; exit 1 ;;
+        die.*) echo die; sleep 600 ;;
+    esac
+done
+"""
+UNITS = dict.fromkeys(["ttl", "delay", "backoff", "keep", "job_timeout"], "s")
 output = threading.Lock()
 
 
@@ -36,6 +51,10 @@ def connection_options(command):
     return words
 
 
+def options_of(command, *names):
+    return [f"--{name.replace('_', '-')}={command[name]}{UNITS.get(name, '')}" for name in names if command.get(name) is not None]
+
+
 def arguments(command):
     match command["op"]:
         case "get":
@@ -43,8 +62,7 @@ def arguments(command):
         case "set" | "append" as op:
             return [op, command["key"], "--file", "-"]
         case "increment":
-            options = [word for name in ("by", "ttl") if name in command for word in (f"--{name}", f"{command[name]}{UNITS[name]}")]
-            words = ["increment", *options, command["key"]]
+            words = ["increment", *options_of(command, "by", "ttl"), command["key"]]
             return ["transaction", " ".join(words)] if command.get("in_transaction") else words
         case "misplace":
             return ["set", command["key"], "v", "--tll", "10s"]
@@ -56,6 +74,19 @@ def arguments(command):
             options = [f"--{name}={command[name]}s" for name in ("ttl", "wait") if name in command]
             verb, values = ("elect", [command["value"]]) if "value" in command else ("lock", [])
             return [verb, *options, command["name"], *values, "--", "sh", "-c", JOB]
+        case "put":
+            chosen = [f"--id={command['job']}"] if "job" in command else []
+            return ["queue", "put", *chosen, *options_of(command, "delay"), command["queue"], "--file", "-"]
+        case "counts":
+            return ["queue", "show", command["queue"], "--limit=1"]
+        case "dead":
+            return ["queue", "show", command["queue"], "--state=dead", "--limit=0"]
+        case "retry_job" | "cancel_job" as op:
+            return ["queue", op.removesuffix("_job"), "--", command["queue"], command["job"]]
+        case "work":
+            options = options_of(command, "concurrency", "attempts", "backoff", "limit", "keep", "ttl", "job_timeout")
+            options += ["--until-empty"] if command.get("until_empty") else []
+            return ["queue", "work", *options, command["queue"], "--", "sh", "-c", HANDLER]
 
 
 class Run:
@@ -64,6 +95,9 @@ class Run:
         variables = {name.upper(): str(command.get(name, "")) for name in ("break", "compute", "stubborn")}
         variables |= {"ENDPOINT": SETTINGS.get("endpoints", [""])[0], "AGAIN": command["name"] if command.get("again") else ""}
         variables |= {"SWIFTWATER_TOKEN": SETTINGS["token"]} if "token" in SETTINGS else {}
+        if command["op"] == "work":
+            self.proceed = tempfile.TemporaryDirectory()
+            variables["PROCEED"] = self.proceed.name
         self.process = subprocess.Popen([os.environ["SWIFTWATER_PROGRAM"], *connection_options(command), *arguments(command)], text=True,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=os.environ | variables)
         self.thread = threading.Thread(target=self.follow, daemon=True)
@@ -72,11 +106,16 @@ class Run:
     def follow(self):
         errors = threading.Thread(target=self.log_errors, daemon=True)
         errors.start()
-        if self.command["op"] in ("set", "append"):
+        if self.command["op"] in ("set", "append", "put"):
             self.send_value()
         for line in self.process.stdout:
-            self.report(json.loads(line))
+            if self.command["op"] == "work":
+                self.report_job(*line.removesuffix("\n").split("\t", 4))
+            else:
+                self.report(json.loads(line))
         errors.join()
+        if self.command["op"] == "work":
+            self.proceed.cleanup()
         if kind := self.error_kind(self.process.wait()):
             say(self.command, error=kind, message="".join(self.errors))
         else:
@@ -112,13 +151,36 @@ class Run:
                 say(self.command, **line)
             case "lock" if not self.is_cancelled:
                 say(self.command, event="lost")
+            case "put":
+                self.result = {"job": line["id"], "duplicate": line["duplicate"]}
+            case "counts":
+                self.result = {state: line[state] for state in ("waiting", "running", "delayed", "dead")}
+            case "dead":
+                self.result = [{"job": job["id"]} | {name: job[name] for name in ("payload", "attempt", "error")} for job in line["jobs"]]
+            case "retry_job" | "cancel_job":
+                self.result = not line["not_found"]
+
+    def report_job(self, *fields):
+        match fields:
+            case "started", job, attempt, token, payload:
+                say(self.command, event="started", job=job, payload=payload, attempt=int(attempt), token=int(token))
+            case "interrupted", job:
+                say(self.command, event="interrupted", job=job)
+            case ["die"]:
+                self.process.kill()
+
+    def release(self):
+        if self.command["op"] == "work":
+            self.process.terminate()
+        else:
+            self.process.stdin.close()
 
     def error_kind(self, code):
-        if code == 0 or code == 1 and self.command["op"] == "get":
+        if code == 0 or code == 1 and self.command["op"] in ("get", "retry_job", "cancel_job"):
             return None
         if self.is_cancelled:
             return "Cancelled"
-        error = json.loads(self.errors[-1]) if self.errors else {}
+        error = next((json.loads(line) for line in reversed(self.errors) if line.startswith("{")), {})
         match code:
             case 2 if error.get("code") == "OUT_OF_RANGE":
                 return "Compacted"
@@ -152,7 +214,10 @@ def main():
     for command in map(json.loads, sys.stdin):
         match command["op"]:
             case "release":
-                runs[command["target"]].process.stdin.close()
+                runs[command["target"]].release()
+                say(command, result=None)
+            case "proceed":
+                Path(runs[command["target"]].proceed.name, command["job"]).touch()
                 say(command, result=None)
             case "cancel":
                 runs[command["target"]].interrupt(signal.SIGINT)

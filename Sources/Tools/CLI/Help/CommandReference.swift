@@ -20,12 +20,16 @@ struct CommandReference: Sendable {
         case quotaAction = "quota subcommand"
         case lease = "TTL or lease ID"
         case lock = "lock's name"
+        case queue = "queue's name"
+        case job = "job's ID"
+        case program = "command to run"
         case member = "member's name"
         case newName = "new member's name"
     }
 
     enum Chapter: String, Sendable, CaseIterable {
         case keys = "Keys and values"
+        case queues = "Work queues"
         case cluster = "Cluster"
         case lab = "Fault injection"
         case tools = "Tools"
@@ -48,6 +52,12 @@ struct CommandReference: Sendable {
 
     /// How it is written, one line for each form.
     var usage: [String] { synopsis.map { $0.isEmpty ? name : "\(name) \($0)" } }
+
+    /// The first words of the commands whose names have two.
+    static let groups = [lab, queue]
+
+    var firstWord: String { String(name.prefix { $0 != " " }) }
+    var lastWord: String { String(name.split(separator: " ").last ?? "") }
 
     static func named(_ name: String) -> CommandReference? {
         all.first { $0.name == name || $0.aliases.contains(name) }
@@ -75,7 +85,7 @@ extension CommandReference {
 
     /// In the order of the help.
     static let all: [CommandReference] =
-        keyCommands + leaseCommands + lockCommands + clusterCommands + labCommands + toolCommands + promptCommands
+        keyCommands + leaseCommands + lockCommands + queueCommands + clusterCommands + labCommands + toolCommands + promptCommands
 
     /// Those that a prompt understands.
     static let atPrompt = all.filter { !$0.needsShell }
@@ -171,7 +181,7 @@ extension CommandReference {
             name: "transaction", chapter: .keys, synopsis: ["'OPERATION; OPERATION; …'"],
             summary: "run several operations atomically",
             details: [
-                "The operations are get, set, strln, del, append, increment and keys; later ones see earlier ones.",
+                "The operations are get, set, strln, del, append, increment, keys and queue put; later ones see earlier ones.",
                 "Prints one result per line. If an operation fails, none is applied and the error names it.",
                 "At the prompt the command name is optional: set a b; append a 1; get a",
                 "Conditions come first: if revision a = 5; set a b; else; get a (see help if). If one fails,",

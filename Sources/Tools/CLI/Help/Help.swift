@@ -22,7 +22,7 @@ struct Help: Sendable {
             "  swiftwater up",
             "  swiftwater set greeting hello",
             "  swiftwater get greeting",
-        ] + chapters([.keys, .cluster, .lab, .tools]) + ["", "Options"] + Self.table(Self.globalOptions)
+        ] + chapters([.keys, .queues, .cluster, .lab, .tools]) + ["", "Options"] + Self.table(Self.globalOptions)
             + [
                 "", "Exit codes",
                 "  0 success   1 key not found, condition failed, or simulation failed",
@@ -34,7 +34,7 @@ struct Help: Sendable {
     }
 
     private var promptOverview: [String] {
-        Array(chapters([.keys, .cluster, .lab, .prompt]).dropFirst())
+        Array(chapters([.keys, .queues, .cluster, .lab, .prompt]).dropFirst())
             + [
                 "", "Run several operations atomically:  set a b; append a 1; get a",
                 "Quote as in a shell; JSON needs no quoting. Tab completes, and the arrow keys recall history.",
@@ -79,9 +79,16 @@ struct Help: Sendable {
             ]
     }
 
+    private var queue: [String] {
+        ["queue: hand out jobs to workers"] + chapters([.queues]) + [
+            "", "For details:  \(place == .prompt ? "" : "swiftwater ")help queue work",
+        ]
+    }
+
     /// All about one command; nil when there is none of that name.
     func about(_ name: String) -> [String]? {
         if name == CommandReference.lab { return lab }
+        if name == CommandReference.queue { return queue }
         guard let reference = CommandReference.named(name) else { return nil }
         let program = place == .prompt && !reference.needsShell ? "" : "swiftwater "
         var lines = ["\(reference.name): \(reference.summary)", ""]

@@ -1,5 +1,6 @@
 import Base
 import Console
+import Keyspace
 import Wire
 
 /// How a half-typed line could go on.
@@ -18,6 +19,8 @@ struct Completion: Equatable, Sendable {
         /// Keys that begin with these bytes, or a sample of them (`sampleKeys`).
         case keys(Bytes)
         case members
+        /// The queues whose names begin with these bytes.
+        case queues(Bytes)
     }
 
     /// How many choices are shown.
@@ -60,13 +63,13 @@ struct Completion: Equatable, Sendable {
     private static func candidates(_ cursor: ShellWords.Unfinished, _ lookUp: (Lookup) -> [Bytes]) -> [Bytes] {
         var before = cursor.before.enumerated().map { $0 == 0 ? Bytes(utf8: $1.keyword) : $1 }[...]
         if before.first == "transaction" || before.first == "help" {
-            guard before.count > 1 || before.first == "help" else { return commands(cursor.word, chapter: .keys) }
-            if before.count == 2, before.last == "lab" { return experiments }
+            guard before.count > 1 || before.first == "help" else { return commands(cursor.word, chapters: [.keys, .queues]) }
+            if before.count == 2, let group = before.last?.keyword, CommandReference.groups.contains(group) { return actions(of: group) }
             before = before.first == "help" ? before : before.dropFirst()
         }
-        guard var name = before.first?.keyword else { return commands(cursor.word, chapter: nil) }
-        if name == CommandReference.lab {
-            guard before.count > 1 else { return experiments }
+        guard var name = before.first?.keyword else { return commands(cursor.word) }
+        if CommandReference.groups.contains(name) {
+            guard before.count > 1 else { return actions(of: name) }
             before = before.dropFirst()
             name += " \(before.first?.keyword ?? "")"
         }
@@ -84,12 +87,13 @@ struct Completion: Equatable, Sendable {
         case .member: return lookUp(.members)
         case .members: return side(before, cursor.word, lookUp)
         case .message: return Wire.MessageKind.allCases.map { Bytes(utf8: $0.name) }
-        case .command: return commands(cursor.word, chapter: nil)
+        case .queue: return lookUp(.queues(cursor.word))
+        case .command: return commands(cursor.word)
         case .subject: return Conditions.subjects.map { Bytes(utf8: $0) }
         case .upgradeStep: return ["finalize"]
         case .quotaAction: return QuotaOrder.actions
         case .action: return LeaseOrder.actions.map { Bytes(utf8: $0) }
-        case .relation, .value, .newName, .address, .revision, .lease, .lock: return []
+        case .relation, .value, .newName, .address, .revision, .lease, .lock, .job, .program: return []
         }
     }
 
@@ -114,6 +118,7 @@ struct Completion: Equatable, Sendable {
     private static func values(of option: CommandReference.Option, _ word: Bytes, _ lookUp: (Lookup) -> [Bytes]) -> [Bytes] {
         if option.value == "KEY" { return lookUp(.keys(word)) }
         if option.value == "NAME" { return lookUp(.members) }
+        if option.name == "--state" { return JobListing.State.allCases.map { Bytes(utf8: $0.name) } }
         return option.name == "--consistency" ? Wire.Consistency.all.map { Bytes(utf8: $0.name) } : []
     }
 
@@ -126,18 +131,16 @@ struct Completion: Equatable, Sendable {
         return lookUp(.members).compactMap(\.utf8String).filter { !named.contains($0) }.map { Bytes(utf8: text[..<comma] + $0) }
     }
 
-    /// The second words of the laboratory's commands.
-    private static var experiments: [Bytes] {
-        CommandReference.atPrompt.filter { $0.chapter == .lab }
-            .map { Bytes(utf8: String($0.name.dropFirst(CommandReference.lab.count + 1))) }
+    /// The second words of a group's commands.
+    private static func actions(of group: String) -> [Bytes] {
+        CommandReference.atPrompt.filter { $0.firstWord == group }.map { Bytes(utf8: $0.lastWord) }
     }
 
     /// Names of commands, and aliases when no name fits.
-    private static func commands(_ word: Bytes, chapter: CommandReference.Chapter?) -> [Bytes] {
+    private static func commands(_ word: Bytes, chapters: [CommandReference.Chapter] = CommandReference.Chapter.allCases) -> [Bytes] {
         let word = Bytes(utf8: word.keyword)
-        let known = CommandReference.atPrompt.filter { chapter == nil || $0.chapter == chapter }
-        let alone = known.filter { $0.chapter != .lab }.map(\.name) + (known.contains { $0.chapter == .lab } ? [CommandReference.lab] : [])
-        let names = alone.map { Bytes(utf8: $0) }.filter { $0.hasPrefix(word) }
+        let known = CommandReference.atPrompt.filter { chapters.contains($0.chapter) }
+        let names = Set(known.map(\.firstWord)).sorted().map { Bytes(utf8: $0) }.filter { $0.hasPrefix(word) }
         guard names.isEmpty else { return names }
         return known.flatMap(\.aliases).map { Bytes(utf8: $0) }.filter { $0.hasPrefix(word) }
     }

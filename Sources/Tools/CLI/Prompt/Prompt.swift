@@ -3,6 +3,7 @@ import Client
 import Consensus
 import Console
 import Glibc
+import Keyspace
 import Synchronization
 import Wire
 
@@ -214,6 +215,8 @@ struct Prompt: Sendable {
                 switch what {
                 case .keys(let prefix):
                     return try await Completion.sampleKeys(under: prefix, client)
+                case .queues(let prefix):
+                    return try await client.queues(under: prefix).map(\.queue)
                 case .members:
                     return try await client.status().members.map { Bytes(utf8: $0.name) }.sorted()
                 }

@@ -35,6 +35,13 @@ package final class ChildProcess: Sendable {
         }
     }
 
+    enum Place: Int32 {
+        // The flags of posix_spawn. Glibc does not show POSIX_SPAWN_SETSID.
+        case ourGroup = 0
+        case ownGroup = 0x02
+        case ownSession = 0x80
+    }
+
     package let id: pid_t
     private let hasEnded = Mutex(false)
 
@@ -58,16 +65,19 @@ package final class ChildProcess: Sendable {
         DispatchQueue(label: "sh").async { onEnd(self.wait()) }
     }
 
-    /// Runs this program again, in our process group. `words` start with its new name.
-    init(
-        copyOfThisProgram words: [Bytes], environment: [Bytes], passing descriptor: Int32, onEnd: @escaping @Sendable (Ending) -> Void
-    ) throws(ToolError) {
+    /// Runs this program again: in our process group, or with `streams` in a new session. `words` start with its new name.
+    /// The caller must `wait` for it.
+    init(copyOfThisProgram words: [Bytes], environment: [Bytes], passing descriptor: Int32, streams: CommandGuard.Streams?)
+        throws(ToolError)
+    {
         // The link still works after an upgrade has replaced the file.
         let program = access("/proc/self/exe", X_OK) == 0 ? "/proc/self/exe" : CommandLine.arguments[0]
-        id = try Self.spawn(words, environment, program: program, ownGroup: false) { actions in
+        id = try Self.spawn(words, environment, program: program, place: streams == nil ? .ourGroup : .ownSession) { actions in
             posix_spawn_file_actions_adddup2(&actions, descriptor, descriptor)
+            guard let streams else { return }
+            posix_spawn_file_actions_adddup2(&actions, streams.input, STDIN_FILENO)
+            posix_spawn_file_actions_adddup2(&actions, streams.errors, STDERR_FILENO)
         }
-        DispatchQueue(label: "command").async { onEnd(self.wait()) }
     }
 
     /// Starts a program that outlives this one, without input or output. Returns its process id.
@@ -105,7 +115,7 @@ package final class ChildProcess: Sendable {
     package var isRunning: Bool { hasEnded.withLock { !$0 } }
 
     static func spawn(
-        _ words: [Bytes], _ environment: [Bytes] = [], program: String? = nil, ownGroup: Bool = true,
+        _ words: [Bytes], _ environment: [Bytes] = [], program: String? = nil, place: Place = .ownGroup,
         inherits: (String) -> Bool = { _ in true }, files: (inout posix_spawn_file_actions_t) -> Void
     ) throws(ToolError) -> pid_t {
         var actions = posix_spawn_file_actions_t()
@@ -124,17 +134,18 @@ package final class ChildProcess: Sendable {
         posix_spawnattr_setsigmask(&attributes, &none)
         posix_spawnattr_setsigdefault(&attributes, &defaults)
         posix_spawnattr_setpgroup(&attributes, 0)
-        let group = ownGroup ? POSIX_SPAWN_SETPGROUP : 0
-        posix_spawnattr_setflags(&attributes, Int16(group | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF))
+        posix_spawnattr_setflags(&attributes, Int16(place.rawValue | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF))
         func copied(_ bytes: Bytes) -> UnsafeMutablePointer<CChar>? { bytes.withUnsafeBytes { strndup($0.baseAddress!, $0.count) } }
         var arguments = words.map(copied) + [nil]
         let added = environment.map(copied)
         defer { (arguments + added).forEach { free($0) } }
-        // The first of a name counts.
+        // Of two variables with one name, getenv takes the first and a shell the last.
+        let replaced = environment.map { String(decoding: $0.array.prefix { $0 != UInt8(ascii: "=") }, as: UTF8.self) + "=" }
         var variables = added
         var next = environ
         while let variable = next.pointee {
-            if inherits(String(cString: variable)) { variables.append(variable) }
+            let text = String(cString: variable)
+            if inherits(text), !replaced.contains(where: text.hasPrefix) { variables.append(variable) }
             next += 1
         }
         variables.append(nil)
@@ -148,7 +159,7 @@ package final class ChildProcess: Sendable {
         return id
     }
 
-    private func wait() -> Ending {
+    func wait() -> Ending {
         // First without taking it from the process table: until `hasEnded` is set, its number stays its own.
         var info = siginfo_t()
         while waitid(P_PID, id_t(id), &info, WEXITED | WNOWAIT) < 0, errno == EINTR {}
