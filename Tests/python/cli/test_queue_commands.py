@@ -88,7 +88,7 @@ def test_retry_and_cancel_name_the_ids_that_they_do_not_find(queue):
     assert json.loads(queue.cli("cancel", "b", "b", "-w", "json", status=1)) == {"cancelled": ["b"], "not_found": ["b"]}
     assert [queue.cli("retry", "--all") for _ in range(2)] == ["retried 2 jobs\n", "retried 0 jobs\n"]
     assert queue.jobs("state", "attempt") == dict.fromkeys(["a", "c", unnamed], ("waiting", 0))
-    assert queue.cli("cancel", "a", "c", unnamed) == "cancelled 3 jobs\n"
+    assert queue.cli("cancel", "a", *queue.jobs("name")["c"], unnamed) == "cancelled 3 jobs\n"
 
 
 def test_a_job_is_put_with_its_transaction_or_not_at_all(queue):
@@ -109,7 +109,7 @@ def test_show_pages_through_jobs_and_keeps_them_text(queue):
     assert "waiting " not in queue.cli("show", "--state", "dead")
     with terminal(queue.cluster) as converse:
         converse(b"", b"swiftwater> ")
-        assert b"\x1b[2J" not in converse(f"queue sh\t{queue.name[:-2]}\t--state de\t\n".encode(), b"cleared")
+        assert b"\x1b[2J" not in converse(f"queue sh\t{queue.name[:-2]}\t--state dea\t\n".encode(), b"cleared")
         converse(b"queue work mail -- true\n", b"runs from the shell")
 
 

@@ -47,7 +47,11 @@ extension CommandReference {
         CommandReference(
             name: "queue show", chapter: .queues, synopsis: ["[NAME]", "--prefix PREFIX"],
             summary: "list queues, or one queue's jobs and their errors",
-            details: ["A queue exists while it has jobs or dead letters. With --output json, payloads are complete."],
+            details: [
+                "A queue exists while it has jobs or dead letters. Each state is read separately, so a job that changes its state",
+                "meanwhile may be missing or listed twice. With --output json, payloads are complete, and each job has a name,",
+                "which retry and cancel accept in place of its ID.",
+            ],
             options: [
                 Option(name: "--state", value: "waiting|running|delayed|dead", meaning: "list only the jobs in this state"),
                 Option(name: "--limit", value: "N", meaning: "jobs to list in each state (default \(QueueOrder.defaultRows); 0 for all)"),

@@ -92,7 +92,7 @@ extension Runner {
         .of([
             ("id", ResultPrinter.json(job.id)), ("state", state.name), ("payload", ResultPrinter.json(job.payload)),
             ("attempt", job.attempt), ("token", job.token == 0 ? nil : job.token as UInt64?),
-            ("error", job.error.isEmpty ? nil : job.errorText as String?),
+            ("error", job.error.isEmpty ? nil : job.errorText as String?), ("name", ResultPrinter.json(job.name)),
         ])
     }
 }
