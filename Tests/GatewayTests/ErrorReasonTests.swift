@@ -69,6 +69,7 @@ struct ErrorReasonTests {
         Failure(.failedPrecondition, "the key expires with a shared lease", reason: .sharedLease),
         OperationFailure(operation: 0, reason: .notCounter("k")).refusal(inTransaction: false),
         OperationFailure(operation: 0, reason: .counterOutOfBounds("k")).refusal(inTransaction: false),
+        OperationFailure(operation: 0, reason: .claimLost("job")).refusal(inTransaction: true),
     ]
 
     private static let all = known.map(\.failure) + membership.map(\.failure)
@@ -178,7 +179,7 @@ struct ErrorReasonTests {
             requestTooLarge tooManyOperations anonymous unknownCaller denied wrongPassword authIsOff noRootUser noRootRole needsRoot \
             emptyUser userExists userMissing emptyRole roleExists roleMissing roleNotGranted emptyRange permissionNotGranted \
             memberMissing peerURLTaken notLearner learnerBehind tooManyLearners tooFewStarted tooFewConnected \
-            notFinalized notCounter counterOutOfBounds sharedLease
+            notFinalized notCounter counterOutOfBounds sharedLease claimLost
             """
         #expect(released.split(separator: " ").filter { ErrorReason(rawValue: String($0)) == nil } == [])
     }

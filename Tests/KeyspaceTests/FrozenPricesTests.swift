@@ -14,6 +14,8 @@ struct FrozenPricesTests {
         #expect([Outcome.keysCeiling, Outcome.resultCeiling, Outcome.longResultCeiling] == [10_000, 16_777_216, 67_108_864])
         #expect([KeyRange.mostDeleted, LongEntry.allowance] == [50_000, 1_073_741_824])
         #expect([Lookups.most, Lookups.mostWork] == [20_000, 100_000])
+        #expect([JobTake.mostClaims, JobTake.mostBytes, JobResult.longestError] == [1_024, 2_097_152, 1_024])
+        #expect([Int(JobFinish.longestDoublingMs), JobFinish.overQuotaDivisor, JobFinish.longestErrorOverQuota] == [3_600_000, 8, 64])
     }
 
     /// Applies a command to 40 keys of 2 KiB.

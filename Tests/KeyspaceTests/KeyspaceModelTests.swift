@@ -67,8 +67,8 @@ struct Model: Equatable {
         case .keys(let prefix, let startAfter, let limit):
             let keys = items.keys.sorted().filter { $0.hasPrefix(prefix) && $0 > startAfter }
             return .keys(limit == 0 ? keys : Array(keys.prefix(Int(limit))))
-        case .transact, .past, .range, .deleteRange, .put, .increment:
-            preconditionFailure("the model knows no conditions, ranges, counters or past")
+        case .transact, .past, .range, .deleteRange, .put, .increment, .queue:
+            preconditionFailure("the model knows no conditions, ranges, counters, queues or past")
         }
     }
 

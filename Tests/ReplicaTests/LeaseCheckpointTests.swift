@@ -6,7 +6,7 @@ import Testing
 @testable import Replica
 
 extension VirtualCluster {
-    fileprivate func changeLeader(after seconds: UInt64) {
+    func changeLeader(after seconds: UInt64) {
         run(for: .seconds(seconds))
         let old = electLeader().number
         ask(old, .transferLeadership(to: self[old % 3 + 1].id))
@@ -14,11 +14,11 @@ extension VirtualCluster {
     }
 
     fileprivate var hasCheckpoints: Bool { electLeader().replica!.replica.core.keyspace.hasLeaseCheckpoints }
-    fileprivate var lastIndex: Index { electLeader().replica!.replica.logEnds.last }
+    var lastIndex: Index { electLeader().replica!.replica.logEnds.last }
 
     /// The key "k" has a lease of 20 s with a checkpoint, and about 5 s left.
     fileprivate func silentLease() -> UInt64 {
-        _ = set("k", ttl: 20_000, at: readyLeader().number)
+        _ = set("k", ttl: 20_000, named: 7, at: readyLeader().number)
         changeLeader(after: 1)
         #expect(run(for: .seconds(18)) { self.hasCheckpoints })
         return lease(of: "k", at: 1)
@@ -30,7 +30,7 @@ struct LeaseCheckpointTests {
     @Test("a lease that nobody renews ends, and not early, however short the terms", arguments: [2, 7, 25] as [UInt64])
     func ends(term: UInt64) {
         let cluster = VirtualCluster(3)
-        let began = cluster.set("k", ttl: 30_000, at: cluster.readyLeader().number)
+        let began = cluster.set("k", ttl: 30_000, named: 7, at: cluster.readyLeader().number)
         while cluster.now - began < .seconds(75),
             !cluster.run(for: .seconds(term), until: { !cluster.has("k", cluster.electLeader().number) })
         {
@@ -42,7 +42,7 @@ struct LeaseCheckpointTests {
     @Test("a lease that is renewed in time adds no entry")
     func renewedNormally() {
         let cluster = VirtualCluster(3)
-        _ = cluster.set("k", ttl: 12_000, at: cluster.readyLeader().number)
+        _ = cluster.set("k", ttl: 12_000, named: 7, at: cluster.readyLeader().number)
         let (lease, before) = (cluster.lease(of: "k", at: 1), cluster.lastIndex)
         for round in 0..<12 {
             cluster.changeLeader(after: 2)
@@ -54,7 +54,7 @@ struct LeaseCheckpointTests {
     @Test("under one leader, a silent lease adds only the entry that ends it")
     func stableLeader() {
         let cluster = VirtualCluster(3)
-        _ = cluster.set("k", ttl: 10_000, at: cluster.readyLeader().number)
+        _ = cluster.set("k", ttl: 10_000, named: 7, at: cluster.readyLeader().number)
         let before = cluster.lastIndex
         cluster.run(for: .seconds(12))
         #expect(!cluster.has("k", 1) && cluster.lastIndex == before.next)

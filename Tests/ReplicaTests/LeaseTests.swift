@@ -23,7 +23,7 @@ struct LeaseTests {
     func keepAlive(asked: Int) throws {
         let cluster = VirtualCluster(3)
         let leader = cluster.readyLeader()
-        _ = cluster.set("k", ttl: 2_000, at: leader.number)
+        _ = cluster.set("k", ttl: 2_000, named: 7, at: leader.number)
         let lease = cluster.lease(of: "k", at: leader.number)
         let last = leader.replica!.replica.view.lastIndex
         for _ in 0..<20 {

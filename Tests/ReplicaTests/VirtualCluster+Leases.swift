@@ -14,10 +14,11 @@ extension VirtualCluster {
         return leader!
     }
 
-    /// A key with a lease of its own; when it was asked for.
-    func set(_ key: Bytes, ttl: UInt64, at number: Int) -> Instant {
+    /// A key with a lease of its own; when it was asked for. A `named` lease is like a lock's, and records no end.
+    func set(_ key: Bytes, ttl: UInt64, named: UInt64? = nil, at number: Int) -> Instant {
         let asked = now
-        let command = Command.single(.setLeased(key: key, value: .data("v"), lease: .own(ttlMs: ttl))).encode()
+        let lease: KeyLease = named.map { .named(id: $0, ttlMs: ttl) } ?? .own(ttlMs: ttl)
+        let command = Command.single(.setLeased(key: key, value: .data("v"), lease: lease)).encode()
         let id = ask(number, .write(command, session: 0, sequence: 0))
         #expect(answer(to: id, at: number)?.outcome?.result == .single(.set))
         return asked

@@ -63,6 +63,7 @@ extension Random {
                 case .deleted: (.delete(key: "k"), revision)
                 case .appended: (.append(key: "k", suffix: "v"), revision)
                 case .incremented: (.increment(KeyIncrement("k")), revision)
+                case .queue: preconditionFailure("a queue has samples of its own")
                 case .keys: (.keys(prefix: "", startAfter: "", limit: 0), 0)
                 case .transaction: (.transact([]), revision)
                 case .range: (.range(RangeQuery(.key("k"))), 0)

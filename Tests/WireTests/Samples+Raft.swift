@@ -322,7 +322,7 @@ extension Random {
         samples += usage(codec) + top(codec) + notableEvents(codec)
         samples += [snapshotChunk(codec), snapshotAnswer(codec), fetch(codec), fetched(codec), listedChange(codec), tunnel(codec)]
         samples += [setLinks(codec), dropNext(codec), heal(codec), faultState(codec), faultState(codec), faultless(codec)]
-        samples += revisionAt(codec) + progress(codec) + gather(codec)
+        samples += revisionAt(codec) + progress(codec) + gather(codec) + queue(codec)
         return samples
     }
 }

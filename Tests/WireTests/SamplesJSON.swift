@@ -43,6 +43,7 @@ func json(_ operation: KeyOperation) -> [String: Any] {
                 ? nil : ["min": "\(increment.bounds.lowerBound)", "max": "\(increment.bounds.upperBound)"])
     case .keys(let prefix, let startAfter, let limit):
         ["prefix": json(prefix), "start_after": json(startAfter), "limit": json(limit)]
+    case .queue(let operation): json(operation)
     case .transact(let transaction): json(transaction)
     case .past(let revision, let operation): merged(json(operation), ["at_revision": json(revision)])
     case .range(let query):
@@ -104,38 +105,8 @@ func json(_ condition: Condition) -> [String: Any] {
 }
 
 /// What the call for an operation is called, in lower case.
-func name(_ operation: KeyOperation) -> String {
-    switch operation {
-    case .ping: "ping"
-    case .get: "get"
-    case .set, .setLeased, .put: "set"
-    case .strlen: "strlen"
-    case .delete: "delete"
-    case .append, .appendItem: "append"
-    case .increment: "increment"
-    case .keys: "keys"
-    case .transact: "transact"
-    case .past(_, let operation): name(operation)
-    case .range: "range"
-    case .deleteRange: "delete_range"
-    }
-}
-
-func name(_ result: OperationResult) -> String {
-    switch result {
-    case .pong: "ping"
-    case .value: "get"
-    case .set, .put: "set"
-    case .length: "strlen"
-    case .deleted: "delete"
-    case .appended: "append"
-    case .incremented: "increment"
-    case .keys: "keys"
-    case .transaction: "transact"
-    case .range: "range"
-    case .rangeDeleted: "delete_range"
-    }
-}
+func name(_ operation: KeyOperation) -> String { operation.name == "put" ? "set" : operation.name }
+func name(_ result: OperationResult) -> String { result.name }
 
 func json(_ result: OperationResult, _ revision: UInt64) -> [String: Any] {
     switch result {
@@ -149,6 +120,7 @@ func json(_ result: OperationResult, _ revision: UInt64) -> [String: Any] {
     case .deleted(let previous): merged(previous.map { ["previous": json($0)] }, ["revision": json(revision)])
     case .appended(let length): ["length": json(length), "revision": json(revision)]
     case .incremented(let sum): ["value": "\(sum)", "revision": json(revision)]
+    case .queue(let result): merged(json(result), ["revision": json(revision)])
     case .keys(let keys): ["keys": keys.map { json($0) }]
     case .range(let page): ["entries": page.entries.map { json($0) }, "count": json(page.count), "more": page.hasMore]
     case .rangeDeleted(let page): ["deleted": json(page.count), "previous": page.entries.map { json($0) }]

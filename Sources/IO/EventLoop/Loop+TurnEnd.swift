@@ -40,8 +40,11 @@ extension Loop {
         runJobs()
         slice.run { now }
         var cancelled = false
-        for turnEnd in turnEnds {
-            if let handler = turnEnd.handler { handler() } else { cancelled = true }
+        // A handler may add another one. A span lends its element, which an array would retain.
+        let present = turnEnds
+        let span = present.span
+        for place in span.indices {
+            if let handler = span[place].handler { handler() } else { cancelled = true }
         }
         if cancelled { turnEnds.removeAll { $0.handler == nil } }
         wakeForSlice()

@@ -48,10 +48,11 @@ final class Peers {
     }
 
     func obey(_ effects: borrowing NodeEffects) {
-        for message in effects.group.send { send(message) }
-        for order in effects.orders { obey(order) }
+        if !effects.group.send.isEmpty { send(effects.group.send) }
+        if !effects.orders.isEmpty { for order in effects.orders { obey(order) } }
         // Peers work on the next batch while the clients of the last one get their answers.
         flusher.flush()
+        guard !effects.group.snapshotReplies.isEmpty || !effects.group.fetched.isEmpty else { return }
         for reply in effects.group.snapshotReplies { service.give(reply) }
         for (call, answer) in effects.group.fetched { service.give(answer, to: call) }
     }
@@ -84,6 +85,12 @@ final class Peers {
 
     func header(to peer: MemberID) -> Header {
         Header(cluster: engine.node.identity.cluster, from: engine.node.identity.member, to: peer, term: engine.node.replica.term)
+    }
+
+    /// A span lends its element, which an array would copy.
+    private func send(_ messages: [Message]) {
+        let span = messages.span
+        for place in span.indices { send(span[place]) }
     }
 
     private func send(_ message: Message) {

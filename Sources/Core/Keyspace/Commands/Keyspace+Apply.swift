@@ -332,10 +332,6 @@ extension KeyspaceContents {
     }
 }
 
-extension Operation {
-    fileprivate var drainsQueue: Bool { if case .queue(let operation) = self { operation.drains } else { false } }
-}
-
 extension OperationFailure {
     fileprivate static func tooLarge(_ key: Bytes, _ number: Int) -> OperationFailure {
         OperationFailure(operation: number, reason: .valueTooLarge(key: key))

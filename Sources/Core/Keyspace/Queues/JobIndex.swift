@@ -115,5 +115,5 @@ extension Keyspace {
 }
 
 extension Bytes {
-    fileprivate static func + (start: Bytes, end: Bytes) -> Bytes { Bytes(joining: [start, end]) }
+    fileprivate static func + (start: Bytes, end: Bytes) -> Bytes { Bytes(start, end) }
 }

@@ -16,6 +16,8 @@ public struct QueueKeys: Hashable, Sendable {
 
         private static let markers: [Bytes] = ["/.jobs/", "/.claims/", "/.delays/", "/.ids/", "/.dead/"]
 
+        fileprivate static let all = allCases
+
         fileprivate var marker: Bytes { Self.markers[rawValue] }
     }
 
@@ -26,14 +28,14 @@ public struct QueueKeys: Hashable, Sendable {
     public var prefix: Bytes { Bytes(joining: [name, "/"]) }
     public var range: KeyRange { .prefix(prefix) }
 
-    public subscript(folder: Folder, item: Bytes = Bytes()) -> Bytes { Bytes(joining: [name, folder.marker, item]) }
+    public subscript(folder: Folder, item: Bytes = Bytes()) -> Bytes { Bytes(name, folder.marker, item) }
 
     /// Splits a key at its first folder, since an ID may contain anything. Nil for a key of no queue.
     public static func parse(_ key: Bytes) -> (keys: QueueKeys, folder: Folder, item: Bytes)? {
         var start = 0
         while let offset = key.withUnsafeBytes({ hiddenFolder(in: $0, from: start) }) {
             let rest = key[offset..<key.count]
-            if let folder = Folder.allCases.first(where: { rest.hasPrefix($0.marker) }) {
+            if let folder = Folder.all.first(where: { rest.hasPrefix($0.marker) }) {
                 return (QueueKeys(key[0..<offset]), folder, rest[folder.marker.count..<rest.count])
             }
             start = offset + 1
@@ -55,7 +57,7 @@ extension OrderedMap {
     /// The first records under a prefix whose remainder sorts behind `item`.
     func records(under prefix: Bytes, after item: Bytes = Bytes(), most: Int) -> [Record] {
         var found: [Record] = []
-        forEach(after: Bytes(joining: [prefix, item])) { record in
+        forEach(after: Bytes(prefix, item)) { record in
             guard found.count < most, record.key.hasPrefix(prefix) else { return false }
             found.append(record)
             return true
@@ -65,6 +67,19 @@ extension OrderedMap {
 }
 
 extension Bytes {
+    /// As `init(joining:)`, without an array. Each job needs dozens of keys.
+    init(_ first: Bytes, _ second: Bytes, _ third: Bytes = Bytes()) {
+        self.init(capacity: first.count + second.count + third.count) { memory in
+            func copy(_ part: Bytes, to offset: Int) {
+                part.withUnsafeBytes { UnsafeMutableRawBufferPointer(rebasing: memory[offset...]).copyMemory(from: $0) }
+            }
+            copy(first, to: 0)
+            copy(second, to: first.count)
+            copy(third, to: first.count + second.count)
+            return first.count + second.count + third.count
+        }
+    }
+
     func dropping(_ length: Int) -> Bytes { self[length..<count] }
 
     /// The first bytes. Text is not cut within a character.

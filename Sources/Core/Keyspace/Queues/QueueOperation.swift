@@ -72,6 +72,19 @@ public struct QueueOperation: Hashable, Sendable {
     }
 }
 
+extension Command {
+    /// Without the steps that finish jobs, which no rate counts.
+    public var besideFinishing: Command {
+        guard case .transact(var transaction) = asOperation else { return self }
+        transaction.operations.removeAll(where: \.drainsQueue)
+        return .transaction(transaction)
+    }
+}
+
+extension Operation {
+    var drainsQueue: Bool { if case .queue(let operation) = self { operation.drains } else { false } }
+}
+
 extension QueueKeys {
     /// Nil for a valid name.
     public var refusal: Failure? {

@@ -41,7 +41,7 @@ struct CostlyWrite {
         work = min(given ?? (grantsAllowance ? limits.leastWork : 0), Self.mostWork)
         if given == nil { estimate(request, command, on: replica, limits) }
         guard work >= limits.leastWork else { return nil }
-        updatesOneKey = command?.updatesOneKey == true
+        updatesOneKey = weight != Self.weightOfPast && command?.updatesOneKey == true
     }
 
     /// Called again after a wait, during which the store may have grown.
@@ -82,7 +82,7 @@ extension Command {
     /// Whether it compares, writes and else reads a single key, as each update by Kubernetes does.
     fileprivate var updatesOneKey: Bool {
         guard case .transaction(let transaction) = self, transaction.operations.count == 1, transaction.conditions.count <= 1,
-            transaction.otherwise.count <= 1, let key = transaction.operations[0].key, !readsPast
+            transaction.otherwise.count <= 1, let key = transaction.operations[0].key
         else { return false }
         return transaction.conditions.allSatisfy { $0.keys.only == key } && transaction.otherwise.allSatisfy { $0.key == key }
     }

@@ -46,10 +46,11 @@ final class Throttle {
         let isUnlock = isUnlock(request.body)
         if isUnlock == true { return .admitted }
         var rights: [Right] = []
-        _ = request.body.allRights {
-            rights.append($0)
+        func note(_ right: Right) -> Bool {
+            rights.append(right)
             return true
         }
+        _ = request.command?.besideFinishing.allRights(note) ?? request.body.allRights(note)
         let rules = RateLimits.rules(for: rights, of: client(of: visit), rates)
         if isUnlock == false, !isCurrent, limits.refusal(under: rules, at: Loop.now) != nil { return .undecided }
         return judge(visit, under: rules).map(Verdict.refused) ?? .admitted

@@ -10,7 +10,9 @@ public final class Queues {
 
     private static let longestWaitMs: UInt64 = 3_600_000
 
-    var waiting = WaitingTakes()
+    var waiting = WaitingTakes() { didSet { isInUse = true } }
+    /// Spares a member without queues a look at `waiting` in each turn.
+    private var isInUse = false
     var takers = Slots<Taker>()
 
     public func run(_ call: Call, _ request: Wire.QueueRequest, then: @escaping Handler) {
@@ -40,8 +42,10 @@ public final class Queues {
     }
 
     /// After each turn.
+    @inline(__always)
     func wake(in store: Store) {
-        guard !waiting.isEmpty else { return }
+        guard isInUse else { return }
+        defer { isInUse = !waiting.isEmpty }
         // A member that is cut off would keep its workers from the jobs that arrive elsewhere.
         guard store.cluster.leader != nil else { return forEachIdleTaker { $0.catchUp() } }
         for id in waiting.wake(at: store.engine.node.replica) { takers[id]?.propose() }

@@ -141,10 +141,11 @@ public final class Watches {
 
     func deliver(_ news: [WatchNews]) {
         bytesCopied = 0
-        for news in news {
-            let shared = SharedNews(news)
+        let span = news.span
+        for place in span.indices {
+            let shared = SharedNews(span[place])
             let bytes = shared.changeBytes
-            for id in news.watchers {
+            for id in shared.news.watchers {
                 guard let watch = watches[id.rawValue] else { continue }
                 if bytes > 0 { load.count(bytes, as: .watchBytes, for: watch.call.record, under: watch.prefix.name) }
                 watch.listener.hear(shared)
