@@ -19,9 +19,11 @@ from rig import PATIENCE, ROOT
 
 pytestmark = pytest.mark.suite(basic=True)
 
-PAGES = ["start/tutorial", "use/transactions", "use/watches", "use/history", "use/locks", "use/leases", "use/python", "use/export"]
+PAGES = ["start/tutorial", "use/transactions", "use/watches", "use/history", "use/locks", "use/leases", "use/python", "use/export",
+         "use/queues"]
 PYTHON_OUTPUT = {
-    "../README": ["b'hello'\n"],
+    "../README": ["b'hello'\n", ""],
+    "use/queues": ["2\n"],
     "use/transactions": ["95\n", "", "b'4'\n"],
     "use/watches": ["b'jobs/2' b'mop'\nb'jobs/2' None\n"],
     "use/leases": ["b'10.0.0.8'\nNone\n"],

@@ -23,6 +23,8 @@ CONSTANTS = {
     "Calls in a gathered request": "Codec+Gather.maxGatheredCalls",
     "Gathered request, and the values in its response": "Codec+Gather.maxGatheredBytes",
     "Name of a lock or election": "Locks.longestName",
+    "Name of a queue, or ID of a job": "QueueOperation.longestName",
+    "Jobs that one lease may claim": "FrozenPrices.mostClaims",
     "Requests in flight": "ReplicaLimits.maxRequests",
     "Costly requests per queue": "SchedulerLimits.mostWaiting",
     "Calls per connection, excluding watches, keep-alives and lock waiters": "Options.maxConcurrentStreams",
