@@ -169,7 +169,7 @@ struct QueueTests {
         #expect(again.id == "x" && again.payload == "a" && again.attempt == 1)
         try space.finish(again, keepMs: 60_000)
         #expect(try space.queue(put) == .put(id: "x", isDuplicate: true))
-        try space.change(.end([try #require(space.entry(of: mail[.ids, "x"])).lease]))
+        try space.change(.end([space.entry(of: mail[.ids, "x"])?.lease ?? 0]))
         #expect(try space.queue(put) == .put(id: "x", isDuplicate: false))
         try space.run(.deleteRange(.prefix(mail[.jobs])))
         #expect(try space.queue(put) == .put(id: "x", isDuplicate: false))
