@@ -1,7 +1,8 @@
 @_spi(Sabotage) import Base
 import Foundation
-@_spi(Sabotage) import Simulation
 import Testing
+
+@testable @_spi(Sabotage) import Simulation
 
 /// Every bug that can be planted is found, and Tests/sabotage-seeds.txt lists them all. The search begins at the seed that the
 /// table names, so that it is short.
