@@ -120,4 +120,15 @@ struct WatcherTests {
         #expect(latest > Self.seconds(16) + ttl && latest < Self.seconds(17) + ttl + ttl / 5)
         #expect(holder.latestEnd(reign: Self.seconds(20)) ?? 0 > Self.seconds(21) + ttl, "a new leader gives it its time again")
     }
+
+    @Test("A lease with a recorded end gets only its remainder from a new leader")
+    func remainder() {
+        var holder = holder()
+        func latest() -> UInt64? { holder.latestEndOfRemainder(reign: Self.seconds(20), grace: .milliseconds(450)) }
+        holder.age = (0, 0)
+        holder.grow(by: Self.seconds(10))
+        #expect(latest() == nil, "its first leader still leads")
+        holder.grow(by: nil)
+        #expect(latest() == Self.seconds(20) + 1_600_000_000)
+    }
 }

@@ -25,6 +25,9 @@ struct LeaseHolder {
     private(set) var attached = 0
     /// The end of the lease, by the log.
     private(set) var end: (revision: UInt64, at: UInt64)?
+    /// Of a key's own lease that nobody has tried to renew, which no election starts afresh: for how long earlier leaders, and the latest
+    /// one, have appended entries since it began.
+    var age: (earlier: UInt64, latest: UInt64)?
 
     init(number: Int, _ dice: inout SplitMix64) {
         keys = (0...dice.next(below: 2)).map { Bytes(utf8: "s\(number)\($0)") }
@@ -36,6 +39,7 @@ struct LeaseHolder {
     /// It goes on without the lease that it had, and takes another one.
     mutating func take(lease id: UInt64 = 0) {
         (lease, attached, end, isRevoked, lastKept, isInDoubt, promise) = (id, 0, nil, false, nil, false, (0, 0))
+        age = nil
     }
 
     /// A member has said that the lease lives for its time from when it was asked, at the earliest. A clock may be a tenth too fast.
@@ -75,5 +79,18 @@ struct LeaseHolder {
     func latestEnd(reign: UInt64) -> UInt64? {
         guard attached > 0, !isAsking, let lastKept else { return nil }
         return max(lastKept + Interval.keepalive.nanoseconds, reign) + ttlMs * 1_000_000 / 9 * 10 + 1_100_000_000
+    }
+
+    /// An entry follows the previous one after `interval`; nil if it is of another term.
+    mutating func grow(by interval: UInt64?) {
+        guard let (earlier, latest) = age else { return }
+        age = interval.map { (earlier, latest + $0) } ?? (earlier + latest, 0)
+    }
+
+    /// As `latestEnd`, for a lease that has an `age`. A new leader gives it the remainder, or `grace` if that is longer.
+    func latestEndOfRemainder(reign: UInt64, grace: Interval) -> UInt64? {
+        guard attached > 0, let age, age.earlier > 0 else { return nil }
+        let whole = ttlMs * 1_000_000
+        return reign + max(whole - min(whole, age.earlier / 10 * 9), grace.nanoseconds) / 9 * 10 + 1_100_000_000
     }
 }

@@ -198,7 +198,8 @@ extension [OperationResult] {
 }
 
 extension Operation {
-    fileprivate var told: String { text(\.told) }
+    /// `text` leaves out the comparisons of a nested transaction.
+    fileprivate var told: String { if case .transact(let nested) = self { "(\(nested.told))" } else { text(\.told) } }
 }
 
 extension OperationResult {

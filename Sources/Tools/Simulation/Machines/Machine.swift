@@ -31,6 +31,8 @@ final class Machine {
         var checkedRevision: UInt64 = 0
         /// Since when a stalled reader has kept it short of memory.
         var heldBackSince: Instant?
+        var waitingTakes = WaitingTakes()
+        var takeCalls: [TakeCall] = []
 
         init(_ node: consuming Node) { place.initialize(to: node) }
 

@@ -43,6 +43,9 @@ extension Plan {
             if hasArchive, dice.oneIn(2) { drawWrongClocks(within: length, &dice) }
             workload.counters = dice.pick([0, 8, 30])
             workload.hasEditor = dice.oneIn(3)
+            var queueDice = SplitMix64(seed: Stream.queue.seed(of: seed))
+            workload.hasQueue = queueDice.oneIn(4)
+            workload.abandonsKeys = queueDice.oneIn(4)
         case .installation:
             installations = [dice.pick([.installed, .automatic, .mishandled, .mishandled, .recovered, .recovered, .replaced])]
             workload.hasEditor = dice.oneIn(2)

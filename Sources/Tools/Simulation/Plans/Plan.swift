@@ -147,7 +147,7 @@ public struct PlannedFault: Sendable, Equatable, CustomStringConvertible {
 /// The generators of a run: one for each part of the world, so that what one part draws changes nothing in another.
 enum Stream: UInt64 {
     case limits = 1
-    case faults, network, clients, members, disks, clocks, life, installation, archive, watchers, locks, swarm, sites
+    case faults, network, clients, members, disks, clocks, life, installation, archive, watchers, locks, swarm, sites, queue
 
     func seed(of run: UInt64, _ number: Int = 0) -> UInt64 {
         var mixer = SplitMix64(seed: run &* 0x9e6c_63d0_676a_9a99 ^ rawValue << 56 ^ UInt64(number) << 32)

@@ -96,6 +96,11 @@ extension Plan {
             workload.reads = 10
             parameters.maxProbeBytes = 16 << 10
         }
+        if sabotage.isOfQueue {
+            workload.hasQueue = true
+            // A member that loads a snapshot builds a correct index of jobs, and would differ from the others.
+            replicaLimits.snapshotLogBytes = 1 << 40
+        }
         if sabotage.isOfScheduler { addFlood() }
         hasArchive = sabotage.isOfArchive
         var archiveDice = SplitMix64(seed: Stream.archive.seed(of: seed, 1))
@@ -148,13 +153,13 @@ extension Sabotage {
         case _ where isOfInstallation: 1
         case .learnerRefusesVotes, .campaignsDoNotWait, .changeWithoutQuorum, .changeWithoutTrial, .absenceMeansRemoval: 3
         case .wrongMemberKept, .equalPriorityLeads, .demotionUndone, .repairSkipsLearners: 3
-        default: isOfScheduler || conditions != nil ? 3 : 5
+        default: isOfScheduler || isOfQueue || conditions != nil ? 3 : 5
         }
     }
 
     /// What befalls them: changes of members only where the bug is in these.
     fileprivate var groups: FaultGroups {
-        isOfScheduler || ailment != nil || conditions != nil ? .none : isOfMembership ? .all : .storm
+        isOfScheduler || isOfQueue || ailment != nil || conditions != nil ? .none : isOfMembership ? .all : .storm
     }
 
     fileprivate var conditions: [Trial.Condition?]? {
@@ -175,12 +180,14 @@ extension Sabotage {
         case .grownProbeUnanswered: .hungLeader
         case .lossyLinkIgnored: .lossyLeader
         case .longEntriesExcused: .laggingFollower
-        case .renewalKeepsCheckpoint, .checkpointIgnored: .restlessLeaders
+        case .renewalKeepsCheckpoint, .renewalKeepsEnd, .checkpointIgnored: .restlessLeaders
         default: nil
         }
     }
 
     fileprivate var isOfScheduler: Bool { [.noReservedShare, .firstComeFirstServed, .watchersNotByClient].contains(self) }
+
+    fileprivate var isOfQueue: Bool { [.jobClaimedTwice, .commitAfterLostClaim, .jobNeverTaken].contains(self) }
 
     /// Whether it shows only with a full store, long entries or large revisions.
     fileprivate var needsBulk: Bool {
@@ -252,7 +259,7 @@ extension Sabotage {
         case _ where isOfInstallation: .milliseconds(1)
         case _ where ailment != nil: Ailment.duration
         case .snapshotOutrun: .seconds(30)
-        case _ where isOfArchive: .seconds(30)
+        case _ where isOfArchive || isOfQueue: .seconds(30)
         default: .seconds(isOfScheduler ? 8 : 120)
         }
     }

@@ -45,6 +45,10 @@ public struct Workload: Sendable, Equatable {
     public var hasEditor = false
     /// They act so many times as often as usual.
     var sidePace: UInt64 = 1
+    /// Whether a key with a lease of its own is neither renewed nor revoked.
+    var abandonsKeys = false
+    /// Whether producers, workers and an operator use a work queue.
+    public var hasQueue = false
 
     /// Nothing but items that are appended to lists, each asked for again and again, in a session, until it is answered: in the
     /// end each must be there once.

@@ -121,7 +121,9 @@ extension World {
 
     private func demandEndOfSilentLeases() {
         for holder in holders where holder.attached > 0 && !holder.isAsking {
-            guard let lastKept = holder.lastKept, now > lastKept + 3 * holder.ttlMs * 1_000_000 + 2_000_000_000 else { continue }
+            // With a recorded end, only the last leader's grace is added.
+            let longestMs = holder.age == nil ? 3 * holder.ttlMs + 2_000 : holder.ttlMs + 1_000
+            guard let lastKept = holder.lastKept, now > lastKept + longestMs * 1_000_000 else { continue }
             report("lease-keys", "lease \(holder.lease) outlives its leaders, although nobody renews it")
         }
     }

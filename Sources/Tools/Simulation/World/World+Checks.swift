@@ -172,6 +172,7 @@ extension World {
                 }
                 oracle.digests.append(entry.digest)
                 while oracle.indexOfRevision.count < Int(entry.revision) { oracle.indexOfRevision.append(index) }
+                if plan.workload.hasQueue { followJobs(entry, changes, member) }
             }
         }
     }

@@ -12,6 +12,7 @@ extension World {
     func act(holder number: Int) {
         guard !holders[number].isAsking else { return }
         let holder = holders[number]
+        if plan.workload.abandonsKeys, holder.age != nil, holder.end == nil { return }
         if holder.lease == 0 || holder.end != nil {
             holders[number].take()
             holders[number].beats = Int(sideDice.next(below: 8))
@@ -23,6 +24,7 @@ extension World {
             // One holder renews too late, when only changes of leader have kept its lease, and the log has a checkpoint.
             if plan.ailment != nil, number == 1, now < (holder.lastKept ?? 0) + holder.ttlMs * 1_400_000 { return }
             holders[number].beats -= 1
+            holders[number].age = nil
             ask(.lease(.keepAlive(holder.lease)), for: number)
         } else if sideDice.next(below: 6) == 0, plan.ailment == nil {
             holders[number].isRevoked = true
@@ -64,6 +66,8 @@ extension World {
     /// An entry is applied for the first time.
     func followLeases(_ entry: StepRecord.Applied, _ changes: ArraySlice<DigestedChange>, _ member: Machine) {
         let appended = oracle.appended(Int(entry.index.rawValue), entry.term.rawValue) ?? (now, false)
+        let interval = appended.at - min(appended.at, exchange(&lastAppendedAt, with: appended.at))
+        for number in holders.indices { holders[number].grow(by: entry.term.rawValue == reign.term ? interval : nil) }
         // While commits stall, the leader may reach its limit of uncommitted entries.
         if entry.term.rawValue != reign.term || now > appended.at + 500_000_000 { reign = (entry.term.rawValue, now) }
         for change in changes where change.key.count == 3 && change.key[0] == UInt8(ascii: "s") {
@@ -71,15 +75,19 @@ extension World {
             if let complaint = holders[number].follow(change, entry.revision, leapt: leapt, now: now) {
                 report("lease-keys", member, complaint)
             }
+            let isNewLease = change.lease != 0 && change.lease != change.leaseBefore
+            if isNewLease, holders[number].hasOwnLease, member.last.featureLevel >= .leaseEnds { holders[number].age = (0, 0) }
         }
         // A leader that stood still does all at once when it goes on. Its lease timers start when it has applied an entry of its
         // own term, which a backlog of long entries can delay.
         let leader = oracle.leaders[reign.term].map { members[$0 - 1] }
         let started = leader.map { $0.appliedTerm.term < reign.term ? now : $0.appliedTerm.since } ?? 0
         let since = max(reign.since, leader?.resumedAt ?? 0, started)
+        let grace = plan.mixesTimeouts ? .seconds(1) : plan.parameters.electionTimeout.upperBound
         // A leader that could not append proposes the end again after 100 ms, and a client's write may come first.
         for holder in holders where appended.isCommand && appended.at > leaderBlockedAt + 250_000_000 {
-            guard let end = holder.latestEnd(reign: since), appended.at > end else { continue }
+            let remainder = holder.latestEndOfRemainder(reign: since, grace: grace)
+            guard let end = remainder ?? holder.latestEnd(reign: since), appended.at > end else { continue }
             let late = "\((appended.at - end) / 1_000_000) ms later than the leader should have ended it"
             report("lease-keys", "lease \(holder.lease) still has keys \(late)")
         }

@@ -44,6 +44,7 @@ extension World {
             guard survives(member) else { return }
             if flood == nil { give(news, of: member) } else { hearInFlood(news, of: member) }
         }
+        wakeTakes(at: member, process)
         if flood != nil { abandonSome(of: member) }
         beginLongEntry(of: member)
         for case .differs(let other, let index) in member.effects.notes {

@@ -33,6 +33,8 @@ final class World: Fleet {
     let contenders: [Contender]
     var listeners = Slots<Listener>()
     var holders: [LeaseHolder]
+    let queueClients: [QueueClient]
+    var jobLedger: JobLedger
     var flood: Flood?
     var patient = Patient()
     var service: ServiceRecord?
@@ -40,6 +42,8 @@ final class World: Fleet {
     var sideDice: SplitMix64
     /// The term of the last entry that was applied, and since when entries of it have been committed without a stop.
     var reign: (term: UInt64, since: UInt64) = (0, 0)
+    /// When that entry was appended.
+    var lastAppendedAt: UInt64 = 0
     /// When a leader last could not append, because of a full disk or a hand-over.
     @exclusivity(unchecked) var leaderBlockedAt: UInt64 = 0
     /// By number in the plan. Those that were `drawn` have their details once they begin.
@@ -77,6 +81,8 @@ final class World: Fleet {
         watchClients = (0..<3).map { WatchClient(number: $0, plan) }
         contenders = (0..<4).map { Contender(number: $0, plan) }
         holders = [LeaseHolder(number: 0, &sideDice), LeaseHolder(number: 1, &sideDice)]
+        queueClients = plan.workload.hasQueue ? (0..<5).map { QueueClient(number: $0, plan) } : []
+        jobLedger = JobLedger(plan)
         oracle = Oracle(members: capacity, KnownConfiguration(index: 0, configuration))
         operatorDice = SplitMix64(seed: Stream.life.seed(of: plan.seed, 1))
         super.init(plan, seed: plan.seed, capacity: capacity, sink: sink)
@@ -135,6 +141,7 @@ final class World: Fleet {
         }
         queue.add(.arrival, at: 1_000_000)
         if plan.workload.hasSideClients { beginSideWork() }
+        for client in queueClients { later(.milliseconds(700)) { [unowned self] in act(client) } }
         if plan.hasFlood { beginFlood() }
         if plan.ailment != nil { queue.add(.ailment, at: Ailment.onset) }
         if let trial = plan.trial { begin(trial) }
@@ -205,7 +212,7 @@ final class World: Fleet {
             clients.haveStopped = true
             admitsNewcomers = false
         case .deadline: demandLiveness()
-        case .end: demandAgreement()
+        case .end: if !awaitsJobs() { demandAgreement() }
         }
     }
 }
