@@ -5,6 +5,7 @@ import signal
 import sys
 import threading
 
+import grpc
 import pytest
 import python_package
 from client_relay import Relay
@@ -167,7 +168,24 @@ def test_a_bad_argument_is_refused_before_anything_is_sent(shared, mistake):
     assert not relay.clients
 
 
-def test_a_worker_needs_no_lease_beyond_its_rate_and_ends_without_rights(cluster):
+def test_a_worker_whose_grants_exceed_a_rate_takes_jobs_with_private_leases(db, monkeypatch):
+    """A real rate would admit the grant within a second."""
+    async def refuse_grants(connection, name, *arguments):
+        if name == "Lease/Grant":
+            raise sw._runtime.CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "", [("swiftwater-reason", "rateLimited")])
+        return await call(connection, name, *arguments)
+
+    def handle(job):
+        leases.update(claim.lease for claim in db.range("rated/.claims/"))
+
+    call, leases = sw._connection.Connection.call, set()
+    monkeypatch.setattr(sw._connection.Connection, "call", refuse_grants)
+    db.transact(sw.txn.put("rated", ""), sw.txn.put("rated", ""))
+    db.queue("rated").work(handle, until_empty=True)
+    assert len(leases) == 2
+
+
+def test_a_worker_drains_a_queue_faster_than_its_rate_but_ends_without_rights(cluster):
     root = cluster.enter_context(sw.Client(cluster.endpoints, user="root", password="secret"))
     for user in "root", "worker":
         root.users.add(user, "secret")
