@@ -18,7 +18,7 @@ from google.protobuf import json_format
 from grpc_tools import protoc
 
 PROTO = pathlib.Path(__file__).resolve().parents[3] / "proto"
-FILES = ["kv", "lease", "cluster", "raft", "fault", "mirror", "auth"]
+FILES = ["kv", "lease", "queue", "cluster", "raft", "fault", "mirror", "auth"]
 
 
 def modules(directory):

@@ -111,7 +111,12 @@ extension JobIndex {
 }
 
 extension Keyspace {
-    @_spi(Sabotage) public mutating func plant(_ sabotage: Sabotage?) { contents.jobs.sabotage = sabotage }
+    /// For a planted bug, which holds only while this entry is applied.
+    @_spi(Sabotage) public mutating func apply(_ entry: Entry, wantsResult: Bool, with bug: Sabotage?) throws(Unapplicable) -> Outcome {
+        _ = exchange(&contents.jobs.sabotage, with: bug)
+        defer { _ = contents.jobs.sabotage.take() }
+        return try apply(entry, wantsResult: wantsResult)
+    }
 }
 
 extension Bytes {

@@ -69,7 +69,7 @@ extension FrozenKeyspace {
         var bytes = 0
         for (place, name) in names.enumerated() {
             var job = contents.job(name, in: state, of: listing.keys)
-            if listing.isPreview, let payload = job?.payload { job?.payload = payload.cut(to: JobListing.previewBytes) }
+            if listing.isPreview { job.update { $0.payload = $0.payload.cut(to: JobListing.previewBytes) } }
             bytes += job?.resultSize ?? 0
             guard place < most, page.jobs.isEmpty || bytes <= JobTake.mostBytes else {
                 page.next = names[place - 1]

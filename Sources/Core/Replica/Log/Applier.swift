@@ -111,13 +111,12 @@ struct Applier: ~Copyable {
             effects.longEntry = longEntry
             return nil
         }
-        if let sabotage = core.limits.sabotage { core.keyspace.plant(sabotage) }
         do {
             if core.limits.sabotage == .quotaOnlyBeforeLog, entry.kind == .command {
                 return try core.keyspace.applyWithoutQuotas(entry, wantsResult: wantsResult)
             }
             return if core.limits.sabotage == nil { try core.keyspace.apply(entry, wantsResult: wantsResult) } else {
-                try core.keyspace.apply(misread(entry, room, core), wantsResult: wantsResult)
+                try core.keyspace.apply(misread(entry, room, core), wantsResult: wantsResult, with: core.limits.sabotage)
             }
         } catch {
             // The node asks the others before this member gives up its store.

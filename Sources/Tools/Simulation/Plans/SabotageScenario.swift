@@ -96,11 +96,7 @@ extension Plan {
             workload.reads = 10
             parameters.maxProbeBytes = 16 << 10
         }
-        if sabotage.isOfQueue {
-            workload.hasQueue = true
-            // A member that loads a snapshot builds a correct index of jobs, and would differ from the others.
-            replicaLimits.snapshotLogBytes = 1 << 40
-        }
+        if sabotage.isOfQueue { addQueue() }
         if sabotage.isOfScheduler { addFlood() }
         hasArchive = sabotage.isOfArchive
         var archiveDice = SplitMix64(seed: Stream.archive.seed(of: seed, 1))
@@ -116,6 +112,12 @@ extension Plan {
         if sabotage == .equalPriorityLeads { allowForPriorities() }
         if sabotage == .ownSilence { mixTimeouts() }
         if let conditions = sabotage.conditions { addTrial(conditions) }
+    }
+
+    private mutating func addQueue() {
+        workload.hasQueue = true
+        // A member that loads a snapshot builds a correct index of jobs, and would differ from the others.
+        replicaLimits.snapshotLogBytes = 1 << 40
     }
 
     /// The same by the bug's name; nil when there is none of that name.
