@@ -76,7 +76,12 @@ private struct Kept: Equatable {
     init(_ contents: KeyspaceContents) {
         (auth, limits, revision) = (contents.auth, contents.history.limits, contents.revision)
         contents.map.forEach(in: .prefix("")) { entries[$0.key] = KeyEntry($0) }
-        contents.leases.forEach(after: 0) { leases.updateValue($1, forKey: $0) == nil }
+        contents.leases.forEach(after: 0) { id, terms in
+            leases[id] = terms
+            // etcd's format has no log time, so a lease gets its whole time to live again.
+            leases[id]?.endMs = 0
+            return true
+        }
     }
 }
 

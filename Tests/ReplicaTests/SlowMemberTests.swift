@@ -27,6 +27,8 @@ struct SlowMemberTests {
         // One disk stalls a write earlier than the others.
         cluster[leader.number % 3 + 1].isDiskHung = true
         _ = cluster.set("leased", ttl: 3_000, at: leader.number)
+        // The first renewal of a key's own lease is logged.
+        #expect(cluster.keepAlive(cluster.lease(of: "leased", at: leader.number), at: leader.number) == 3_000)
         for member in cluster.members { member.isDiskHung = true }
         for second in 0..<13 {
             cluster.keepWriting(seconds: 1)

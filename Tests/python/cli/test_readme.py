@@ -23,7 +23,7 @@ PAGES = ["start/tutorial", "use/transactions", "use/watches", "use/history", "us
          "use/queues"]
 PYTHON_OUTPUT = {
     "../README": ["b'hello'\n", ""],
-    "use/queues": ["2\n"],
+    "use/queues": ["1\n"],
     "use/transactions": ["95\n", "", "b'4'\n"],
     "use/watches": ["b'jobs/2' b'mop'\nb'jobs/2' None\n"],
     "use/leases": ["b'10.0.0.8'\nNone\n"],

@@ -223,7 +223,7 @@ def test_the_page_signs_in_and_shows_what_one_may_see(world):
         roles = page.locator("#members tbody tr td:nth-child(2)")
         eventually(lambda: sorted(roles.all_text_contents()) == ["follower", "follower", "★ leader"], "the page shows all roles")
         equal([(each["httpOnly"], each["secure"], each["sameSite"]) for each in page.context.cookies()], [(True, True, "Strict")])
-        equal(page.locator("nav a:visible").all_text_contents(), ["Cluster", "Keys", "Leases", "Console"])
+        equal(page.locator("nav a:visible").all_text_contents(), ["Cluster", "Keys", "Leases", "Queues", "Console"])
         page.click("nav a[href='#keys']")
         expect(page.locator("#view-keys")).to_contain_text("app/a")
         page.click("#account button")

@@ -50,7 +50,7 @@ public struct WaitingTakes: Sendable {
         var due = revision == reviewedRevision ? [] : replica.core.keyspace.queues(changedAfter: reviewedRevision)
         reviewedRevision = revision
         for (promise, _) in ended.filter({ $0.revision <= revision }) {
-            lines[promise.keys]?.promised -= promise.jobs
+            lines[promise.keys].update { $0.promised -= promise.jobs }
             due.append(promise.keys)
         }
         ended.removeAll { $0.revision <= revision }
@@ -75,7 +75,9 @@ public struct WaitingTakes: Sendable {
             waiting[id] = nil
             ids.append(id)
         }
-        if !ids.isEmpty { lines[keys]?.waiters = waiters.filter { waiting[$0] != nil } }
+        guard !ids.isEmpty else { return [] }
+        let remaining = waiters.filter { waiting[$0] != nil }
+        lines[keys].update { $0.waiters = remaining }
         return ids
     }
 
