@@ -9,6 +9,7 @@ extension Sabotage {
         case .voteByLength: scenario.longMinorities()
         case .leaseOnArrival: scenario.lateAnswers()
         case .leaseOutlivesTransfer: scenario.deafMembers()
+        case .keepAliveUnconfirmed: scenario.longPauses()
         case .promiseForgotten: scenario.hurriedVoters()
         case .lossIgnored: scenario.add(2_000, .putBack(scenario.member(), lasting: .seconds(1)))
         case .repairTrustsOwnEnd: scenario.damagedLoner(.lastBlocks)
@@ -168,6 +169,13 @@ private struct Scenario {
         for member in 1...5 { add(1_000, .slow(member, times: 500, lasting: storm)) }
         for at in stride(from: 1_200, to: end - 700, by: 700) {
             add(at, .pause(member(), lasting: .milliseconds(300 + dice.next(below: 250))))
+        }
+    }
+
+    /// A member stands still long enough to be replaced if it leads, and then answers the calls that waited for it.
+    mutating func longPauses() {
+        for at in stride(from: 1_000, to: end - 2_500, by: 2_500) {
+            add(at, .pause(member(), lasting: .milliseconds(1_200 + dice.next(below: 1_000))))
         }
     }
 
